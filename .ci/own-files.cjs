@@ -1,15 +1,20 @@
 "use strict";
 // Selects the files that can change the result of a step of `.ci/run`.
 //   git ls-tree -rz HEAD | node .ci/own-files.cjs ENTRY...
-// An entry is a spec or a program that the step runs, or a directory of them. Prints the selected lines of the input.
+// An entry is a spec or a program that the step runs, or a directory of them. Prints the selected lines of
+// the input.
 //
-// A stale "passed" is worse than a second run. So every file counts, except for three kinds: specs, the TypeScript files of the
-// suites in `tests/`, and the documentation. Such a file counts if the step can reach it from its entries. Following only imports
-// would be too little, because tests also start programs and read pages by name. So a file also counts if a reached file names it.
+// A stale "passed" is worse than a second run. So every file counts, except for three kinds: specs, the
+// TypeScript files of the suites in `tests/`, and the documentation. Such a file counts if the step can reach
+// it from its entries. Following only imports would be too little, because tests also start programs and read
+// pages by name. So a file also counts if a reached file names it.
 const { readFileSync } = require("node:fs");
 const { dirname, join } = require("node:path");
 
-/** An ending without a name or a directory says nothing about the file. Tests use such endings in their own suite, the product and `docs/`. */
+/**
+ * An ending without a name or a directory says nothing about the file. Tests use such endings in their own
+ * suite, the product and `docs/`.
+ */
 const BARE_ENDING = /^[*/]*(\.spec)?\.\w+$/;
 /** Mutants choose these specs by the names of jest's projects. */
 const SPECS_OF_MUTANTS =
@@ -26,7 +31,9 @@ const alwaysCounts = (path) =>
   !isPage(path) &&
   !(isOfSuite(path) && path.endsWith(".ts") && !path.startsWith("tests/harness/"));
 
-/** Turns a name like `tests/dist/e2e/main.js`, `${page}.md` or `tasks/*.md` into a test for the end of a path. */
+/**
+ * Turns a name like `tests/dist/e2e/main.js`, `${page}.md` or `tasks/*.md` into a test for the end of a path.
+ */
 function patternOf(name) {
   const end = name.replace(/^.*(dist|\.)\//, "");
   const pattern = end.replaceAll(".", "\\.").replace(/\*+/g, ".*").replace(/\.js$/, ".[jt]s");

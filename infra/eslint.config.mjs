@@ -1,4 +1,5 @@
-// Rules that find mistakes; how code looks is Prettier's business. The rules that need types stand in .oxlintrc.json.
+// Rules that find mistakes; how code looks is Prettier's business. The rules that need types stand in
+// .oxlintrc.json.
 import tseslint from "typescript-eslint";
 import { noBlockingCalls } from "./no-blocking-calls.mjs";
 import { noBytesSlice } from "./no-bytes-slice.mjs";
@@ -13,7 +14,10 @@ const levelOf = (name) => LAYERS.indexOf(all.find((project) => project.name === 
 /** What runs only in tests and benchmarks, wherever it stands. */
 const testFiles = ["**/*.spec.ts", "**/benchmarks/**/*.ts", "**/testing/**/*.ts"];
 
-/** Returns the projects that the source of a project may import: those of its package.json that aren't in a layer above it. */
+/**
+ * Returns the projects that the source of a project may import: those of its package.json that aren't in a
+ * layer above it.
+ */
 function sourceMayImport({ name, layer, uses, testsUse, isBundled }) {
   if (layer === "testing") return uses;
   // A bundled package carries the projects that it uses, so npm must not install them with it.
@@ -81,7 +85,10 @@ const impureGlobals = [
   message: "A core takes values and returns values: time, chance and I/O come from outside.",
 }));
 
-/** Fails only on a bad day: with a long delay, or with many items. A delay named in capitals is a constant, and allowed. */
+/**
+ * Fails only on a bad day: with a long delay, or with many items. A delay named in capitals is a constant,
+ * and allowed.
+ */
 const failsWhenLarge = [
   "CallExpression[callee.name=/^set(Timeout|Interval)$/]:not([arguments.1.name=/^[A-Z][A-Z0-9_]*$/])",
   "CallExpression[callee.object.name='AbortSignal'][callee.property.name='timeout']:not([arguments.0.name=/^[A-Z][A-Z0-9_]*$/])",
@@ -127,7 +134,8 @@ export default tseslint.config(
       ],
       eqeqeq: ["error", "always", { null: "ignore" }],
 
-      // With `noUncheckedIndexedAccess`, `!` after a bounds check is the honest spelling in hot loops over bytes.
+      // With `noUncheckedIndexedAccess`, `!` after a bounds check is the honest spelling in hot loops over
+      // bytes.
       "@typescript-eslint/no-non-null-assertion": "off",
       "@typescript-eslint/no-extraneous-class": "off",
       "@typescript-eslint/no-invalid-void-type": "off",

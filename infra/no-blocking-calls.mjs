@@ -6,8 +6,9 @@ const OWN = {
 };
 
 /**
- * A rule for the linter: services don't wait for files or programs on their main thread. A disk that hangs would stop heartbeats, votes and
- * health checks. Code that runs only at the start, at the end, or in a worker thread turns the rule off, and says why.
+ * A rule for the linter: services don't wait for files or programs on their main thread. A disk that hangs
+ * would stop heartbeats, votes and health checks. Code that runs only at the start, at the end, or in a
+ * worker thread turns the rule off, and says why.
  */
 export const noBlockingCalls = {
   meta: {

@@ -3,8 +3,9 @@ import ts from "typescript";
 import { root } from "./scripts/projects.mjs";
 
 /**
- * A rule for the linter: bytes have no `slice`. It copies a Uint8Array, but not a Buffer. So code that changes or keeps the result
- * works with the bytes of a test, and corrupts those from the network or from RocksDB.
+ * A rule for the linter: bytes have no `slice`. It copies a Uint8Array, but not a Buffer. So code that
+ * changes or keeps the result works with the bytes of a test, and corrupts those from the network or from
+ * RocksDB.
  */
 export const noBytesSlice = {
   meta: {
@@ -25,7 +26,10 @@ export const noBytesSlice = {
   },
 };
 
-/** Oxlint gives no types to a rule of ours. So this rule has a program of its own, which computes only the few types that it needs. */
+/**
+ * Oxlint gives no types to a rule of ours. So this rule has a program of its own, which computes only the few
+ * types that it needs.
+ */
 let program;
 
 /** @param text Stands for the file on disk, because an editor lints text that is not saved yet. */

@@ -1,4 +1,5 @@
-// npm runs this file after it has installed a checkout, and before it packs one. A packed package is built already.
+// npm runs this file after it has installed a checkout, and before it packs one. A packed package is built
+// already.
 const { execFileSync } = require("node:child_process");
 const { existsSync } = require("node:fs");
 const { join } = require("node:path");

@@ -2,7 +2,9 @@
 const { runInContext } = require("node:vm");
 const { TestEnvironment } = require("jest-environment-node");
 
-/** Globals that hot loops use. `Date`, `performance` and timers are missing, because fake timers replace them. */
+/**
+ * Globals that hot loops use. `Date`, `performance` and timers are missing, because fake timers replace them.
+ */
 const NAMES = [
   "Array",
   "ArrayBuffer",
@@ -26,8 +28,9 @@ const NAMES = [
 ];
 
 /**
- * Jest's environment for Node, with fast access to common globals. Jest's global object is a proxy, so V8 can't optimize code that
- * reads `Math` or `Uint8Array` from it. Constants of the same names hide those properties.
+ * Jest's environment for Node, with fast access to common globals. Jest's global object is a proxy, so V8
+ * can't optimize code that reads `Math` or `Uint8Array` from it. Constants of the same names hide those
+ * properties.
  */
 module.exports = class FastGlobals extends TestEnvironment {
   async setup() {

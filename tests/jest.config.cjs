@@ -1,6 +1,7 @@
 "use strict";
-// One jest project for each library, service and suite. Specs run straight from TypeScript source. Processes and worker threads run the
-// bundles in `dist`, which the npm scripts bring up to date first. QUORATE_TIER selects a tier, or "all".
+// One jest project for each library, service and suite. Specs run straight from TypeScript source. Processes
+// and worker threads run the bundles in `dist`, which the npm scripts bring up to date first. QUORATE_TIER
+// selects a tier, or "all".
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { join, resolve } = require("node:path");
@@ -10,7 +11,8 @@ const { runs } = require("./tiers.cjs");
 const root = resolve(__dirname, "..");
 const { QUORATE_TIER: tier } = process.env;
 
-// Suites start some thousand processes, each of which would compile the same code: what V8 made of it is kept.
+// Suites start some thousand processes, each of which would compile the same code: what V8 made of it is
+// kept.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
 // Without credentials, the AWS SDK would ask the metadata service of the machine.
 process.env.AWS_EC2_METADATA_DISABLED = "true";
@@ -82,10 +84,12 @@ const reporters = stepFolder && [
 
 module.exports = {
   testSequencer: join(__dirname, "longest-first.cjs"),
-  // Two even on two cores, where jest would take one, since many suites wait for elections. With more, some clusters miss their deadlines.
+  // Two even on two cores, where jest would take one, since many suites wait for elections. With more, some
+  // clusters miss their deadlines.
   maxWorkers: Math.max(2, availableParallelism() - 1),
   maxConcurrency: 2,
-  // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
+  // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so
+  // themselves.
   testTimeout: 60_000,
   ...(reporters && { reporters }),
   // A step may have been interrupted right after its last spec.

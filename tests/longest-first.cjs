@@ -3,8 +3,8 @@ const { default: Sequencer } = require("@jest/test-sequencer");
 const { nameOf, passedSpecs } = require("./step-record.cjs");
 
 /**
- * What takes minutes, longest first. A fresh machine has no record of how long a spec took, and would begin with the largest
- * file: then one worker waits for the other's last one.
+ * What takes minutes, longest first. A fresh machine has no record of how long a spec took, and would begin
+ * with the largest file: then one worker waits for the other's last one.
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
@@ -46,7 +46,10 @@ const LONGEST = [
 /** This spec tells within seconds if a mutant no longer fits its source. */
 const FIRST = "tests/mutants/all-mutants.spec.ts";
 
-/** This spec fails if a large request costs the leader its term. So it comes last, when other clusters no longer take its processors. */
+/**
+ * This spec fails if a large request costs the leader its term. So it comes last, when other clusters no
+ * longer take its processors.
+ */
 const LAST = "tests/compatibility/limits/limits.spec.ts";
 
 /** How early `path` comes: lower is earlier. */

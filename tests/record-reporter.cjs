@@ -5,7 +5,10 @@ const { nameOf, recordFailure, recordSpec } = require("./step-record.cjs");
 const LINES_MAX = 3;
 const COLUMNS_MAX = 200;
 
-/** Records the outcome and the time of each spec, and each failure in a few lines. `.ci/run` prints those last, because a long log is often cut. */
+/**
+ * Records the outcome and the time of each spec, and each failure in a few lines. `.ci/run` prints those
+ * last, because a long log is often cut.
+ */
 module.exports = class RecordReporter {
   #beganAt = new Map();
   #noted = new Set();
@@ -14,7 +17,10 @@ module.exports = class RecordReporter {
     this.#beganAt.set(path, performance.now());
   }
 
-  /** A run may be interrupted in the middle of a spec. The next call must still name a test that has failed until then. */
+  /**
+   * A run may be interrupted in the middle of a spec. The next call must still name a test that has failed
+   * until then.
+   */
   onTestCaseResult({ path }, { status, fullName, failureMessages }) {
     if (status === "failed") this.#note(path, fullName, failureMessages[0] ?? "");
   }

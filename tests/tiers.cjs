@@ -1,5 +1,6 @@
 "use strict";
-// Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else to `system`.
+// Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else
+// to `system`.
 
 const CORE_END_TO_END = [
   "kv/shared-cluster",
@@ -37,7 +38,9 @@ const TIERS = {
     "tests/performance/steps.spec.ts",
     ...CORE_END_TO_END,
   ],
-  /** `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them. */
+  /**
+   * `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them.
+   */
   kubernetes: ["tests/kubernetes/"],
   /** `npm run test:memory`. These need a control group, and the whole machine. No other command runs them. */
   memory: ["tests/faults/memory/"],
@@ -62,10 +65,16 @@ const GATE = [
 /** This comparison with etcd takes minutes. The gate has a shorter one. */
 const NOT_IN_GATE = ["tests/compatibility/etcd/membership/long-walk.spec.ts"];
 
-/** These suites first build the release or the images. They have a part of their own in `.ci/run --all`, so that only one part does that. */
+/**
+ * These suites first build the release or the images. They have a part of their own in `.ci/run --all`, so
+ * that only one part does that.
+ */
 const PACKAGING = ["tests/packaging/artifacts/", "tests/faults/containers/"];
 
-/** `npm run test:portable` repeats these specs of other tiers on the portable RocksDB, which is the one that a release ships. */
+/**
+ * `npm run test:portable` repeats these specs of other tiers on the portable RocksDB, which is the one that a
+ * release ships.
+ */
 const PORTABLE = [
   "libs/storage-rocksdb/",
   "tests/integration/storage-",
@@ -75,7 +84,10 @@ const PORTABLE = [
   "tests/faults/chaos/other-rounds.spec.ts",
 ];
 
-/** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */
+/**
+ * These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate
+ * stay short.
+ */
 const NOT_QUICK = [
   "libs/backup/src/blobs/s3-blob-store.spec.ts",
   "libs/client/src/policy/overload.spec.ts",
@@ -99,8 +111,9 @@ const tierOf = (path) =>
 /**
  * Whether a run includes a spec.
  *
- * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected. "gate",
- *   "packaging" and "after-gate" divide integration and system between the stages of CI.
+ * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs
+ *   can be selected. "gate", "packaging" and "after-gate" divide integration and system between the stages of
+ *   CI.
  * @param path Relative to the workspace.
  */
 exports.runs = (tier, path) => {

@@ -10,7 +10,8 @@ const transformer = (lazy) =>
   });
 
 const usual = transformer(false);
-// Each spec loads its modules anew. The `index.ts` of a project therefore loads a file only when one of its names is used.
+// Each spec loads its modules anew. The `index.ts` of a project therefore loads a file only when one of its
+// names is used.
 const forIndex = transformer({ patterns: ["."] });
 const transformerOf = (path) => (/\/(?:src\/index|client\/src\/internal)\.ts$/.test(path) ? forIndex : usual);
 

@@ -1,4 +1,5 @@
-// Collects the files of this machine that the given programs need, as a base image for places without a registry.
+// Collects the files of this machine that the given programs need, as a base image for places without a
+// registry.
 import { execFileSync, spawnSync } from "node:child_process";
 import {
   copyFileSync,
@@ -20,7 +21,8 @@ const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
  * @param folder The root of the image.
  * @param programs Paths here, by the paths in the image.
  * @param libraries Shared libraries that come into the image later. Their dependencies are copied now.
- * @param system For programs of another architecture: the directory with the unpacked packages that have their libraries.
+ * @param system For programs of another architecture: the directory with the unpacked packages that have
+ *   their libraries.
  */
 export function layOutBase(folder, programs, libraries = [], system = undefined) {
   const sources = Object.values(programs);
@@ -66,7 +68,10 @@ function sharedLibraries(path) {
   return [...stdout.matchAll(/(?:=> |^\s*)(\/\S+) \(0x/gm)].map(([, library]) => library);
 }
 
-/** `ldd` would have to run the programs, so this reads their headers. It also places the licences of the packages. */
+/**
+ * `ldd` would have to run the programs, so this reads their headers. It also places the licences of the
+ * packages.
+ */
 function placeForeignLibraries(folder, users, system) {
   const inImage = (path) => path.slice(path.indexOf("/"));
   const files = new Set(users);

@@ -1,8 +1,9 @@
 // Builds `quorate:local`, which holds all programs of Quorate, from the sources of this checkout. Also builds
 // `quorate/etcd:local`, which replaces etcd's image.
 //   node infra/images/build-images.mjs [--base IMAGE] [--broker IMAGE] [--tag NAME]
-// Without --base and --broker no registry is needed: both are made of local files, as `quorate-base:local` and `quorate-nats:local`.
-// The image gets the RocksDB that this checkout runs, because the gate of CI builds it and has no time to compile another.
+// Without --base and --broker no registry is needed: both are made of local files, as `quorate-base:local`
+// and `quorate-nats:local`. The image gets the RocksDB that this checkout runs, because the gate of CI builds
+// it and has no time to compile another.
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";

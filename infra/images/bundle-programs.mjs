@@ -1,6 +1,7 @@
 // Bundles each program with all that it imports, so that the image needs no node_modules.
 //   node infra/images/bundle-programs.mjs Directory [--portable]     for the Dockerfile beside this
-// With --portable, the programs get the portable RocksDB. Without it, they get the one that this checkout runs.
+// With --portable, the programs get the portable RocksDB. Without it, they get the one that this checkout
+// runs.
 import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
@@ -15,7 +16,10 @@ import { root } from "../scripts/projects.mjs";
 const PROGRAMS_FOLDER = "opt/quorate";
 const COMMANDS = [...PROGRAMS, "quorate-health"];
 
-/** koffi can't find its native library from within a bundle. This copies the library there, and requires it by its new path. */
+/**
+ * koffi can't find its native library from within a bundle. This copies the library there, and requires it by
+ * its new path.
+ */
 const koffiBinding = ({ arch, koffi }) => ({
   name: "koffi-binding",
   setup({ onResolve }) {
@@ -26,7 +30,8 @@ const koffiBinding = ({ arch, koffi }) => ({
 });
 
 /**
- * Writes two trees for the root of the image: `programs`, and `owned` with the directories for volumes, which belong to the user.
+ * Writes two trees for the root of the image: `programs`, and `owned` with the directories for volumes, which
+ * belong to the user.
  *
  * @param folder Empty or missing.
  */

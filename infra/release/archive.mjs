@@ -26,7 +26,10 @@ file=$(readlink -f "$0")
 here=\${file%/*}
 QUORATE_CALLED_AS=\${0##*/} PATH="$here:$PATH" exec "$here/../lib/node_modules/quorate/services/quorate/bin/quorate" "$@"
 `;
-/** Parts of the dependencies that only their builds, or other systems, need. The portable RocksDB replaces the prebuilt one. */
+/**
+ * Parts of the dependencies that only their builds, or other systems, need. The portable RocksDB replaces the
+ * prebuilt one.
+ */
 const NEEDLESS = {
   quorate: ["infra"], // the archive has the units at its top
   "@nxtedition/rocksdb": ["deps", "prebuilds.zip", "prebuilds", "binding.cc", "build.sh"],
@@ -75,7 +78,10 @@ export async function layOutProgram(work, packed, { arch, node, natsServer, engi
   return folder;
 }
 
-/** The licences of what is bundled into the programs, of the packages installed beside them, and of the native code. */
+/**
+ * The licences of what is bundled into the programs, of the packages installed beside them, and of the native
+ * code.
+ */
 function licencesOf(lib, arch) {
   const { packages } = JSON.parse(readFileSync(join(lib, "package-lock.json"), "utf8"));
   const others = Object.keys(packages).filter((path) => /node_modules\/(?!quorate$)/.test(path));

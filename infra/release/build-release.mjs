@@ -37,7 +37,8 @@ const { values: options } = parseArgs({
     only: { type: "string" },
   },
 });
-// The images of all architectures have the same name. This machine's come last, so that Docker keeps them under that name.
+// The images of all architectures have the same name. This machine's come last, so that Docker keeps them
+// under that name.
 const architectures = chosen("arch", Object.keys(ARCHITECTURES)).sort(
   (a, b) => (a === process.arch) - (b === process.arch),
 );
@@ -100,7 +101,10 @@ function chosen(flag, all) {
   process.exit(2);
 }
 
-/** Returns whether RocksDB could be compiled for this machine. If not, the release fails only if a flag has asked for such files. */
+/**
+ * Returns whether RocksDB could be compiled for this machine. If not, the release fails only if a flag has
+ * asked for such files.
+ */
 function compileOwnEngine() {
   try {
     engines().compiledEngine(process.arch);

@@ -1,4 +1,5 @@
-// The Debian package: the program in /usr/lib/quorate, the units with their user and data directory, completions and manual pages.
+// The Debian package: the program in /usr/lib/quorate, the units with their user and data directory,
+// completions and manual pages.
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ARCHITECTURES } from "../images/docker.mjs";
@@ -43,7 +44,10 @@ const unitFiles = readdirSync(UNITS).filter((file) => file.endsWith(".service"))
 const installedName = (file) => file.replace("quorate-member", "quorate");
 /** These match every instance of a template. */
 const unitPatterns = unitFiles.map((file) => installedName(file).replace("@", "@*"));
-/** Starts and restarts are up to the administrator: an etcd may still use the ports, and members must restart one at a time. */
+/**
+ * Starts and restarts are up to the administrator: an etcd may still use the ports, and members must restart
+ * one at a time.
+ */
 const AFTER_INSTALL = `#!/bin/sh
 set -e
 if ! getent passwd quorate >/dev/null; then
@@ -137,7 +141,10 @@ export async function debianPackage(target, program, work, { arch, system }) {
   tell(path);
 }
 
-/** Returns the packages, with their versions, that have the symbols which the native files need. So apt refuses a system that is too old. */
+/**
+ * Returns the packages, with their versions, that have the symbols which the native files need. So apt
+ * refuses a system that is too old.
+ */
 async function librariesNeeded(work, architecture, system) {
   const files = readdirSync(work, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /^(?:node|nats-server|.*\.node)$/.test(entry.name))

@@ -20,13 +20,18 @@ export function packagesIn({ outputs }) {
     .flatMap(([path]) => CREDITED.exec(path)?.[0] ?? []);
 }
 
-/** Returns a section for each npm package. @throws {Error} One names no licence. */
+/**
+ * Returns a section for each npm package.
+ *
+ * @throws {Error} One names no licence.
+ */
 export function packageLicences(folders) {
   return [...new Set([...new Set(folders)].map(packageSection))].sort().join("");
 }
 
 /**
- * Returns the sections for the programs and native libraries that the archive, the Debian package and the image bring along.
+ * Returns the sections for the programs and native libraries that the archive, the Debian package and the
+ * image bring along.
  *
  * @param options `prebuilt`: RocksDB is the prebuilt one, which contains more libraries.
  */

@@ -21,7 +21,10 @@ export async function pack(target, work) {
   return program;
 }
 
-/** Returns a directory with the files of a package, and without what its `package.json` says about the checkout. */
+/**
+ * Returns a directory with the files of a package, and without what its `package.json` says about the
+ * checkout.
+ */
 function copyOf(directory, work) {
   const copy = mkdtempSync(join(work, "package-"));
   const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
@@ -29,13 +32,17 @@ function copyOf(directory, work) {
   for (const path of globSync([...files, "LICENSE", "README.md"], { cwd: directory }))
     cpSync(join(directory, path), join(copy, path), { recursive: true });
   for (const field of CHECKOUT_FIELDS) delete manifest[field];
-  delete manifest.exports["./internal"]; // only the projects of the workspace use it, and its files are not packed
+  // Only the projects of the workspace use it, and its files are not packed.
+  delete manifest.exports["./internal"];
   const published = { ...manifest, type: "commonjs", files };
   writeFileSync(join(copy, "package.json"), `${JSON.stringify(published, null, 2)}\n`);
   return copy;
 }
 
-/** The directories of the libraries that other projects install: only their `package.json` says which files they have. */
+/**
+ * The directories of the libraries that other projects install: only their `package.json` says which files
+ * they have.
+ */
 function libraries() {
   const folders = projects().flatMap(({ folder }) =>
     folder.startsWith("libs/") ? [join(root, folder)] : [],

@@ -1,5 +1,6 @@
-// The native files of a release, for each architecture. Those for this machine come from the checkout. Those for arm64 can also be made on
-// Debian for x86-64, without running any of them: they are fetched and unpacked, and RocksDB is cross-compiled.
+// The native files of a release, for each architecture. Those for this machine come from the checkout. Those
+// for arm64 can also be made on Debian for x86-64, without running any of them: they are fetched and
+// unpacked, and RocksDB is cross-compiled.
 import { execFileSync, spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { copyFileSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -29,7 +30,8 @@ const PREBUILT = join(root, "node_modules/@nxtedition/rocksdb/prebuilds/linux-x6
 /**
  * Returns the native libraries for this machine.
  *
- * @param options `portable`: take the portable RocksDB, and compile it if need be, even if this machine runs the prebuilt one.
+ * @param options `portable`: take the portable RocksDB, and compile it if need be, even if this machine runs
+ *   the prebuilt one.
  */
 export function ownLibraries({ portable = false } = {}) {
   const { arch } = process;
@@ -100,7 +102,9 @@ function fetchSystem(folder) {
   return system;
 }
 
-/** Returns the directory of a package that the lock file names, but that npm doesn't install on this machine. */
+/**
+ * Returns the directory of a package that the lock file names, but that npm doesn't install on this machine.
+ */
 function fetchPackage(name, work) {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   const { version, integrity } = packages[`node_modules/${name}`];
@@ -141,7 +145,10 @@ export function placeEngine({ arch, engine }, folder) {
   writeFileSync(join(folder, `rocksdb-${isPrebuilt(engine) ? "avx2" : arch}.node`), readFileSync(engine));
 }
 
-/** Returns the name of a file of the release. The names for x86-64 have no architecture, and scripts rely on them. */
+/**
+ * Returns the name of a file of the release. The names for x86-64 have no architecture, and scripts rely on
+ * them.
+ */
 export function nameFor({ arch }, stem, extension) {
   return `${stem}${arch === "x64" ? "" : `-${arch}`}${extension}`;
 }

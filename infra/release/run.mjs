@@ -1,7 +1,12 @@
 import { spawn } from "node:child_process";
 import { statSync } from "node:fs";
 
-/** Runs a program whose errors go to standard error. @returns Its output. @throws {Error} It failed. */
+/**
+ * Runs a program whose errors go to standard error.
+ *
+ * @returns Its output.
+ * @throws {Error} It failed.
+ */
 export function run(program, args, options = {}) {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], ...options });

@@ -1,5 +1,6 @@
-// The list of all code of others in a release, in the format CycloneDX. `npm sbom` describes the packages. It knows neither which of them
-// the bundles contain, nor the programs that aren't npm's, so this file selects the first and adds the second.
+// The list of all code of others in a release, in the format CycloneDX. `npm sbom` describes the packages. It
+// knows neither which of them the bundles contain, nor the programs that aren't npm's, so this file selects
+// the first and adds the second.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../scripts/projects.mjs";

@@ -13,7 +13,10 @@ export const SHIPPED = {
 };
 export const SHIPPED_TEXT = `Node ${SHIPPED.node} and nats-server ${SHIPPED["nats-server"]}`;
 
-/** @returns `path`. @throws {Error} The program there has another version than the release names. */
+/**
+ * @returns `path`.
+ * @throws {Error} The program there has another version than the release names.
+ */
 export function shippable(name, path) {
   const version = /\d+\.\d+\.\d+/.exec(execFileSync(path, ["--version"], { encoding: "utf8" }))?.[0];
   if (version === SHIPPED[name]) return path;

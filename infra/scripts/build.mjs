@@ -1,5 +1,6 @@
 // Makes the programs and the client library from their sources:   node build.mjs [--compile]
-// With `--compile` the compiler runs first, which checks the types and makes the libraries and the tests' own programs.
+// With `--compile` the compiler runs first, which checks the types and makes the libraries and the tests' own
+// programs.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import "./generate-protos.mjs";
@@ -8,7 +9,8 @@ import { root } from "./projects.mjs";
 
 if (process.argv.includes("--compile")) {
   await import("./generate-references.mjs");
-  // TypeScript 7 is several times faster. ESLint and some scripts need the API of TypeScript 6, which keeps the name `typescript`.
+  // TypeScript 7 is several times faster. ESLint and some scripts need the API of TypeScript 6, which keeps
+  // the name `typescript`.
   const tsc = [
     join(root, "node_modules/typescript-native/bin/tsc"),
     "-b",

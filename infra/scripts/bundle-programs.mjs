@@ -1,5 +1,6 @@
-// Bundles each program, each thread and each published library into one file. The bundle of a program replaces what tsc has written
-// for its `main.ts`. No name is shortened, so stack traces are readable without source maps.
+// Bundles each program, each thread and each published library into one file. The bundle of a program
+// replaces what tsc has written for its `main.ts`. No name is shortened, so stack traces are readable without
+// source maps.
 import { spawnSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -17,11 +18,17 @@ export const PARTS = Object.fromEntries(
     `services/quorate/src/${name}.part.ts`,
   ]),
 );
-/** OpenTelemetry's SDK. These bundles are beside each program's file, and only a process that exports loads them. */
+/**
+ * OpenTelemetry's SDK. These bundles are beside each program's file, and only a process that exports loads
+ * them.
+ */
 export const TELEMETRY = Object.fromEntries(
   ["tracing.part", "threads/otlp-thread"].map((name) => [name, `libs/telemetry/src/${name}.ts`]),
 );
-/** The threads of the services. A service looks for its threads in the directory `threads` beside the program's file. */
+/**
+ * The threads of the services. A service looks for its threads in the directory `threads` beside the
+ * program's file.
+ */
 const THREADS_OF = {
   "raft-node": ["threads/log-writer-thread", "threads/applier-thread", "threads/reader-thread"],
   "kv-gateway": ["threads/password-thread", "threads/audit-thread"],
@@ -35,8 +42,8 @@ function threadsOf(service) {
 }
 
 /**
- * Our packages are bundled from their sources, because esbuild can't leave out unused parts of the CommonJS that tsc writes.
- * `sideEffects` in each package.json lets it leave out the files that a program doesn't use.
+ * Our packages are bundled from their sources, because esbuild can't leave out unused parts of the CommonJS
+ * that tsc writes. `sideEffects` in each package.json lets it leave out the files that a program doesn't use.
  */
 const SOURCES = Object.fromEntries([
   ...projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
@@ -126,8 +133,8 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
       PAGE_STYLE: JSON.stringify(style),
       PAGE_DECODER: JSON.stringify(decoder),
       BUILT_COMMIT: JSON.stringify(commit),
-      // Removes the AMD branch of packages such as `long`. An application's webpack takes that branch, and replaces the exports of our
-      // whole bundle with those of the package.
+      // Removes the AMD branch of packages such as `long`. An application's webpack takes that branch, and
+      // replaces the exports of our whole bundle with those of the package.
       define: "undefined",
     },
     // The licences have a file of their own.
@@ -170,7 +177,10 @@ async function bundleClient() {
   await writeFile(join(folder, LICENCES_FILE), packageLicences(packages.flat()));
 }
 
-/** `@quorate/testcontainers` has a file for each import path. `index` takes from `local` what that has, so both throw the same errors. */
+/**
+ * `@quorate/testcontainers` has a file for each import path. `index` takes from `local` what that has, so
+ * both throw the same errors.
+ */
 async function bundleTestcontainers() {
   const folder = join(root, "libs/testcontainers/dist/package");
   for (const name of ["local", "index"]) {

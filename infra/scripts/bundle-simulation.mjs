@@ -1,4 +1,5 @@
-// Bundles the simulation and its worker into one file each. Seeds then take about ten percent less processor time, with the same traces.
+// Bundles the simulation and its worker into one file each. Seeds then take about ten percent less processor
+// time, with the same traces.
 import { bundle } from "./bundle-programs.mjs";
 
 const entryPoints = {

@@ -1,4 +1,5 @@
-// The page docs/reference/client-library.md, from the types and comments of `@quorate/client` that tsc has written.
+// The page docs/reference/client-library.md, from the types and comments of `@quorate/client` that tsc has
+// written.
 import { readFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -47,7 +48,10 @@ ${sections(ofKind("interface", "type"))}
 `;
 }
 
-/** Everything that a user can meet: the roots, all functions that make ranges, all errors, and the types that they name. */
+/**
+ * Everything that a user can meet: the roots, all functions that make ranges, all errors, and the types that
+ * they name.
+ */
 function publicDeclarations() {
   const exported = exportedDeclarations();
   const isRoot = ([name, { node, file }]) =>
@@ -228,7 +232,10 @@ function section(name, { node, kind }, { declarations, table }) {
   return parts.filter(Boolean).join("\n\n");
 }
 
-/** Whether the definition of a type helps a reader. The fields of others are listed, or only the compiler can work them out. */
+/**
+ * Whether the definition of a type helps a reader. The fields of others are listed, or only the compiler can
+ * work them out.
+ */
 function isTelling(type) {
   return !ts.isTypeLiteralNode(type) && !ts.isConditionalTypeNode(type) && !type.getText().includes("typeof");
 }

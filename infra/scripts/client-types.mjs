@@ -1,4 +1,5 @@
-// Writes the types of the client library as other projects install it: one file, with the types that it uses of the other packages here.
+// Writes the types of the client library as other projects install it: one file, with the types that it uses
+// of the other packages here.
 //   node infra/scripts/client-types.mjs
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,5 @@
-// Builds what a command needs. The programs are built only if a source is newer, so that a second `npm start` doesn't wait.
+// Builds what a command needs. The programs are built only if a source is newer, so that a second `npm start`
+// doesn't wait.
 // The script `prepare` of each published package runs this file:   node ensure-build.mjs [client|testcontainers]
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -13,7 +14,8 @@ const stampPath = join(root, "node_modules/.cache/quorate/programs");
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [library] = process.argv.slice(2);
-  // npm says where a package comes from when it packs it, and when `npx quorate` links a checkout. A checkout has no use for types.
+  // npm says where a package comes from when it packs it, and when `npx quorate` links a checkout. A checkout
+  // has no use for types.
   const { npm_package_resolved: origin, npm_command: command } = process.env;
   const isPacked = library !== undefined || (origin !== undefined && command !== "exec");
   // `npm start` leaves out the tools that write types.
@@ -75,7 +77,9 @@ function areProgramsStale() {
   return !isNewest(Number(readFileSync(stampPath, "utf8")), sources);
 }
 
-/** Whether what was built at this time is newer than its sources, and than all that every build depends on. */
+/**
+ * Whether what was built at this time is newer than its sources, and than all that every build depends on.
+ */
 function isNewest(builtAt, sources) {
   const inputs = [...sources, "proto", "infra/scripts", "package-lock.json"];
   return inputs.every((path) => newestChange(join(root, path)) <= builtAt);

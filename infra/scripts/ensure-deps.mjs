@@ -1,12 +1,15 @@
-// Brings node_modules in step with package-lock.json, so that every documented command works in a fresh clone. A sound installation
-// stays as it is, whoever made it. Imports only built-in modules, because it installs the others.
+// Brings node_modules in step with package-lock.json, so that every documented command works in a fresh
+// clone. A sound installation stays as it is, whoever made it. Imports only built-in modules, because it
+// installs the others.
 import { existsSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { root } from "./projects.mjs";
 import { runStep } from "./run-step.mjs";
 
-/** npm writes this list of what it has installed as its last step, so an interrupted installation has none. */
+/**
+ * npm writes this list of what it has installed as its last step, so an interrupted installation has none.
+ */
 const INSTALLED_LIST = "node_modules/.package-lock.json";
 /** It is optional only so that a plain `npm ci` survives its install script. */
 const BINDING = "node_modules/@nxtedition/rocksdb";
@@ -21,7 +24,10 @@ export async function ensureDependencies({ tools }) {
   checkNode();
 }
 
-/** Returns the arguments with which npm installs what the checkout in `folder` lacks, or `undefined` if it lacks nothing. */
+/**
+ * Returns the arguments with which npm installs what the checkout in `folder` lacks, or `undefined` if it
+ * lacks nothing.
+ */
 export function npmArguments(folder, { tools }) {
   const packagesIn = (file) =>
     existsSync(join(folder, file)) ? JSON.parse(readFileSync(join(folder, file), "utf8")).packages : {};
@@ -52,7 +58,8 @@ async function install(tools) {
   // `npm_execpath` is the npm that runs this script; without it, the one on PATH.
   const npm = process.env.npm_execpath;
   const [program, ...first] = npm !== undefined && npm.endsWith(".js") ? ["node", npm] : ["npm"];
-  // No package needs its install script, and that of RocksDB's binding fails on the processors that it has no prebuilt file for.
+  // No package needs its install script, and that of RocksDB's binding fails on the processors that it has no
+  // prebuilt file for.
   const flags = ["--ignore-scripts", "--loglevel=error", "--no-progress", "--no-audit", "--no-fund"];
   const title = args[0] === "ci" ? "Installing packages" : "Installing the packages of the tests and checks";
   const options = { cwd: root, env: installEnvironment(), stdio: ["ignore", 2, 2] };
@@ -65,8 +72,9 @@ async function install(tools) {
 }
 
 /**
- * The environment of the outer npm command would leak its flags into `npm ci` (`npm start --omit=dev`, a workspace, a
- * log level), and its PATH leads to the very `node` that `npm ci` is about to remove. How to reach the registry stays.
+ * The environment of the outer npm command would leak its flags into `npm ci` (`npm start --omit=dev`, a
+ * workspace, a log level), and its PATH leads to the very `node` that `npm ci` is about to remove. How to
+ * reach the registry stays.
  */
 function installEnvironment() {
   const kept =

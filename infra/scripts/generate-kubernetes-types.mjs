@@ -1,8 +1,10 @@
 // Writes the table by which libs/kubernetes decodes protobuf:   node generate-kubernetes-types.mjs DIRECTORY VERSION
-// DIRECTORY has Kubernetes' Go modules `api` and `apimachinery`. libs/kubernetes/README.md says how to get them from Debian.
+// DIRECTORY has Kubernetes' Go modules `api` and `apimachinery`. libs/kubernetes/README.md says how to get
+// them from Debian.
 //
-// Each `generated.proto` has the fields' numbers and types. Only the Go structs beside it say how a field appears in JSON.
-// The modules of CustomResourceDefinitions and APIServices aren't needed, because an API server stores those as JSON.
+// Each `generated.proto` has the fields' numbers and types. Only the Go structs beside it say how a field
+// appears in JSON. The modules of CustomResourceDefinitions and APIServices aren't needed, because an API
+// server stores those as JSON.
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { brotliCompressSync } from "node:zlib";

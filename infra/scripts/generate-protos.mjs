@@ -1,6 +1,7 @@
-// Turns proto/**/*.proto into static protobufjs modules with their types. libs/protocol/gen has the protocol, and the reflection
-// data that the JSON mapping walks. libs/etcd-data/gen has the messages in etcd's files, which only a member needs.
-// Does nothing when neither the protos, nor the generator, nor this script have changed.
+// Turns proto/**/*.proto into static protobufjs modules with their types. libs/protocol/gen has the protocol,
+// and the reflection data that the JSON mapping walks. libs/etcd-data/gen has the messages in etcd's files,
+// which only a member needs. Does nothing when neither the protos, nor the generator, nor this script have
+// changed.
 //
 // Runs on any Node from 18, since `npm install` may run on an older one than the services do.
 import { execFileSync } from "node:child_process";
@@ -29,7 +30,8 @@ const pbjs = join(dirname(cliManifest), "bin/pbjs");
 const all = protoFilesIn(protoRoot).filter((name) => !name.startsWith("google/"));
 const ofFiles = all.filter((name) => name.startsWith("etcd-files/"));
 const ofProtocol = all.filter((name) => !ofFiles.includes(name));
-// Only what the services use: messages are built as plain objects, checked by their types, and framed by gRPC or NATS.
+// Only what the services use: messages are built as plain objects, checked by their types, and framed by gRPC
+// or NATS.
 const UNUSED = ["create", "verify", "convert", "delimited", "typeurl", "service"];
 
 generate("libs/protocol/gen", ofProtocol, (run, out) => {
@@ -68,8 +70,8 @@ function staticModule(file, rootName, without) {
 }
 
 /**
- * Copies the proto files without the import of the annotations for HTTP. protoc needs it. protobufjs reads the options without it, and
- * would generate classes for all of descriptor.proto.
+ * Copies the proto files without the import of the annotations for HTTP. protoc needs it. protobufjs reads
+ * the options without it, and would generate classes for all of descriptor.proto.
  */
 function copyProtos(protos, folder) {
   for (const name of protos) {

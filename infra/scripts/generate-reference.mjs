@@ -1,5 +1,6 @@
-// Writes the pages of docs/reference that come from the code: api.md, options.md, etcd-flags.md and metrics.md. It reads what tsc compiled, so
-// `npm run docs` builds first. With `--check` it writes nothing, and fails if a page is out of date.
+// Writes the pages of docs/reference that come from the code: api.md, options.md, etcd-flags.md and
+// metrics.md. It reads what tsc compiled, so `npm run docs` builds first. With `--check` it writes nothing,
+// and fails if a page is out of date.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -394,7 +395,9 @@ class Catalogue extends MetricRegistry {
 /** Labels with more values, such as gRPC's codes, are shown without them. */
 const VALUES_MAX = 5;
 
-/** A label with several values here has the same ones everywhere; others depend on the cluster and its calls. */
+/**
+ * A label with several values here has the same ones everywhere; others depend on the cluster and its calls.
+ */
 function labelsOf(samples) {
   const values = new Map();
   for (const { labels = {} } of samples) {

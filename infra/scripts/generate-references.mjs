@@ -1,4 +1,5 @@
-// Writes the `references` of all tsconfig files from the dependencies in package.json. The compiler can't read them from there.
+// Writes the `references` of all tsconfig files from the dependencies in package.json. The compiler can't
+// read them from there.
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { projects, root } from "./projects.mjs";

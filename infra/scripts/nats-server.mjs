@@ -1,4 +1,5 @@
-// Gets nats-server, which npm doesn't have, as a copy inside the checkout. It needs no root and installs nothing on the system.
+// Gets nats-server, which npm doesn't have, as a copy inside the checkout. It needs no root and installs
+// nothing on the system.
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
@@ -30,7 +31,8 @@ const platform = `${process.platform}-${ownArchitecture}`;
 /**
  * Returns the path of nats-server, and fetches it first if the checkout has no current one.
  *
- * @param options `current`: fail if it can't be fetched. Otherwise an older one of the system is good enough then.
+ * @param options `current`: fail if it can't be fetched. Otherwise an older one of the system is good enough
+ *   then.
  */
 export async function ensureNatsServer({ current = false } = {}) {
   if (versionOf(ownCopy) === NATS_SERVER_VERSION) return ownCopy;

@@ -1,4 +1,5 @@
-// The libraries for other projects are CommonJS. Their ES modules only pass on its exports, so a program that loads both has each class once.
+// The libraries for other projects are CommonJS. Their ES modules only pass on its exports, so a program that
+// loads both has each class once.
 import { readFile, writeFile } from "node:fs/promises";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
@@ -21,10 +22,12 @@ export async function writeModuleEntry(folder, name, types = ".") {
 }
 
 /**
- * A plugin of esbuild. An application's bundle that is an ES module has no `require`, so loading a module of Node throws there, and so
- * does loading a package that requires one. The library then asks Node itself, or takes its own copy of the package.
+ * A plugin of esbuild. An application's bundle that is an ES module has no `require`, so loading a module of
+ * Node throws there, and so does loading a package that requires one. The library then asks Node itself, or
+ * takes its own copy of the package.
  *
- * @param copies The files of those copies by the names of the packages. Deno always gets the copy, see {@link keepErrorListeners}.
+ * @param copies The files of those copies by the names of the packages. Deno always gets the copy, see
+ *   {@link keepErrorListeners}.
  */
 export function withoutRequire(copies = {}) {
   const namespace = "without-require";
@@ -45,8 +48,9 @@ export function withoutRequire(copies = {}) {
 }
 
 /**
- * A plugin of esbuild for our copy of `nats`. That package removes all listeners of a socket after the handshake and when it closes.
- * Deno may emit an error of the socket right after that, so a refused login or client certificate would crash the application.
+ * A plugin of esbuild for our copy of `nats`. That package removes all listeners of a socket after the
+ * handshake and when it closes. Deno may emit an error of the socket right after that, so a refused login or
+ * client certificate would crash the application.
  */
 export const keepErrorListeners = {
   name: "keep-error-listeners",

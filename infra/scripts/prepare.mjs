@@ -3,7 +3,8 @@
 //   broker     nats-server
 //   programs   the bundled programs, without a check of types
 //   build      the programs and all else that the compiler makes; includes `tools`
-// After this script, package.json calls `env node`. The shell remembers where it found `node` before the checkout had its own.
+// After this script, package.json calls `env node`. The shell remembers where it found `node` before the
+// checkout had its own.
 import { engines } from "./engine.mjs";
 import { ensureEverythingBuilt, ensureProgramsBuilt } from "./ensure-build.mjs";
 import { ensureDependencies } from "./ensure-deps.mjs";
@@ -16,7 +17,8 @@ try {
   if (needs("broker")) await ensureNatsServer();
   if (needs("build")) await ensureEverythingBuilt();
   else if (needs("programs")) await ensureProgramsBuilt();
-  if (needs("broker") && needs("build")) engines().engineFile(); // compiles it if need be, which takes longer than a test may
+  // Compiles it if need be, which takes longer than a test may.
+  if (needs("broker") && needs("build")) engines().engineFile();
 } catch (error) {
   console.error(error.message);
   process.exit(1);

@@ -1,5 +1,5 @@
-// The projects of the workspace. A project's package.json is the one place that says which others it uses: Nx, the compiler and the
-// linter all go by it.
+// The projects of the workspace. A project's package.json is the one place that says which others it uses:
+// Nx, the compiler and the linter all go by it.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,10 @@ import { fileURLToPath } from "node:url";
 export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 const SCOPE = "@quorate/";
 
-/** Returns each project's `name`, `folder` and `layer`, the projects that its source `uses`, and those that only its tests use. */
+/**
+ * Returns each project's `name`, `folder` and `layer`, the projects that its source `uses`, and those that
+ * only its tests use.
+ */
 export function projects() {
   return ["libs", "services"]
     .flatMap((group) => readdirSync(join(root, group)).map((name) => `${group}/${name}`))

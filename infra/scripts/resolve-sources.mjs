@@ -1,5 +1,6 @@
-// Preloaded for compiled tests and benchmarks, which import files of other projects by their source paths. tsc keeps such a path as
-// written, and from tests/dist it leads nowhere, so each is led to what was compiled from it.
+// Preloaded for compiled tests and benchmarks, which import files of other projects by their source paths.
+// tsc keeps such a path as written, and from tests/dist it leads nowhere, so each is led to what was compiled
+// from it.
 import { registerHooks } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -9,9 +9,11 @@ const LOG_EVERY_MS = 10_000;
 const STOP_GRACE_MS = 500;
 
 /**
- * Prints `title` and the seconds that have passed. Ctrl-C ends the program with all processes that it has started, and then this one.
+ * Prints `title` and the seconds that have passed. Ctrl-C ends the program with all processes that it has
+ * started, and then this one.
  *
- * @param options As for `spawn`. Standard output must not be inherited: it belongs to the command that follows.
+ * @param options As for `spawn`. Standard output must not be inherited: it belongs to the command that
+ *   follows.
  * @returns The exit code, and the output if `stdio` has pipes.
  */
 export async function runStep(title, command, args, options) {

@@ -20,7 +20,11 @@ const OPTIONS: ts.CompilerOptions = {
   paths: { "@quorate/client": [join(repositoryRoot, "libs/client/dist/index.d.ts")] },
 };
 
-/** Compiles programs as files of this directory. @returns One line for each mistake. */
+/**
+ * Compiles programs as files of this directory.
+ *
+ * @returns One line for each mistake.
+ */
 function mistakesIn(programs: ReadonlyMap<string, string>): string[] {
   const pathOf = (name: string): string => join(repositoryRoot, "tests/docs", name);
   const sources = new Map([...programs].map(([name, text]) => [pathOf(name), text]));

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { repositoryRoot } from "../harness/repository";
 import { packed, RELEASES } from "../upgrades/data-and-members/archives";
 
-// The specs in tests/upgrades/data-and-members open whichever archives they find. Without this test, a release could be promised and never be tried.
+// The specs in tests/upgrades/data-and-members open whichever archives they find. Without this test, a
+// release could be promised and never be tried.
 describe("the table of supported upgrades", () => {
   const page = readFileSync(join(repositoryRoot, "docs/tasks/upgrade.md"), "utf8");
   const commits = page

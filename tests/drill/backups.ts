@@ -19,10 +19,15 @@ import type { Installation } from "./installation/installation";
 import { QUORATE } from "./installation/profile";
 
 const WAIT = { withinMs: 60_000, everyMs: 500 };
-/** The restored member listens on this process's loopback interface, which no machine of the cluster reaches. */
+/**
+ * The restored member listens on this process's loopback interface, which no machine of the cluster reaches.
+ */
 const RESTORED_ADDRESS = "127.0.0.1:2379";
 
-/** Returns the restore point that `quorate restore` takes, or the one that it suggests if an agent was killed in the middle of a segment. */
+/**
+ * Returns the restore point that `quorate restore` takes, or the one that it suggests if an agent was killed
+ * in the middle of a segment.
+ */
 export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
   const key = await BackupKey.fromFile(profile.backupKey);
@@ -44,7 +49,10 @@ export async function untilBackedUp(installation: Installation, revision: number
   );
 }
 
-/** Checks that the agents back up the revision `minRevision`, and that a member which is restored from the newest backup has the cluster's keys. */
+/**
+ * Checks that the agents back up the revision `minRevision`, and that a member which is restored from the
+ * newest backup has the cluster's keys.
+ */
 export async function checkNewestBackup(
   installation: Installation,
   live: EtcdClient,

@@ -11,7 +11,11 @@ export interface StoredValue {
 
 export type Contents = ReadonlyMap<string, StoredValue>;
 
-/** Reads the application's keys. @param revision Default: the newest. */
+/**
+ * Reads the application's keys.
+ *
+ * @param revision Default: the newest.
+ */
 export async function readContents(client: EtcdClient, revision = 0): Promise<Contents> {
   const { kvs } = await client.range({
     key: Buffer.from(KEYS.all),

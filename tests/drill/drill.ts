@@ -1,4 +1,5 @@
-// `npm run drill`. It exits with 0 if only expected failures occur, with 1 if others do, and with 2 if it can't run.
+// `npm run drill`. It exits with 0 if only expected failures occur, with 1 if others do, and with 2 if it
+// can't run.
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";

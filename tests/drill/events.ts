@@ -16,10 +16,16 @@ import { check, type Scenario } from "./scenario";
 import { injectFault, FAULT_MIN_MS } from "./single-failure";
 import type { EventName } from "./table";
 
-/** The number of puts that a disaster waits for, and that the survivors don't get. Without them it might lose nothing, and prove nothing. */
+/**
+ * The number of puts that a disaster waits for, and that the survivors don't get. Without them it might lose
+ * nothing, and prove nothing.
+ */
 const PUTS_TO_LOSE = 5;
 
-/** The script of each event. It begins with a healthy cluster, and ends when the operator has done what the product advises. */
+/**
+ * The script of each event. It begins with a healthy cluster, and ends when the operator has done what the
+ * product advises.
+ */
 export const EVENT_SCRIPTS: Readonly<Record<EventName, (scenario: Scenario) => Promise<void>>> = {
   crash: (scenario) => loseOneMachine(scenario, "crash"),
 
@@ -168,7 +174,8 @@ export const EVENT_SCRIPTS: Readonly<Record<EventName, (scenario: Scenario) => P
       );
     await bootEmptyMachines(scenario, survivor);
     if (survivor.site === "west") return;
-    // The members' flags have made the first site the voting site again. For this case, `quorate recover` advises a site switch.
+    // The members' flags have made the first site the voting site again. For this case, `quorate recover`
+    // advises a site switch.
     const { operator, names } = installation;
     for (const name of names) await operator.until(`${name} to be ready`, () => operator.isReady(name));
     await operator.until(
@@ -258,7 +265,10 @@ function freezeRaftNode(scenario: Scenario, victim: Machine): Promise<void> {
   );
 }
 
-/** Freezes a member's own process or its broker. Either takes the member's gateway down too, because that gateway has no other broker. */
+/**
+ * Freezes a member's own process or its broker. Either takes the member's gateway down too, because that
+ * gateway has no other broker.
+ */
 function freezeInMember(
   scenario: Scenario,
   victim: Machine,
@@ -274,7 +284,10 @@ function freezeInMember(
   });
 }
 
-/** Separates machines from the others. The application, the backups and the witness stay within reach of both sides. */
+/**
+ * Separates machines from the others. The application, the backups and the witness stay within reach of both
+ * sides.
+ */
 function isolate({ network, installation }: Scenario, machines: readonly Machine[]): Promise<void> {
   const others = installation.machines.filter((machine) => !machines.includes(machine));
   return network.separate(namesOf(machines), namesOf(others));
@@ -284,7 +297,10 @@ async function checkApplicationWorks({ application, findings }: Scenario): Promi
   findings.push(...(await application.stalledParts()).map((finding) => `${finding} during the event`));
 }
 
-/** Checks that the application works while a voter is missing, and that the other voters are ready, but report that they are degraded. */
+/**
+ * Checks that the application works while a voter is missing, and that the other voters are ready, but report
+ * that they are degraded.
+ */
 async function checkServesWithout(scenario: Scenario, missing: Machine): Promise<void> {
   const { operator, voters } = scenario.installation;
   const others = namesOf(voters.filter((machine) => machine !== missing));
@@ -318,7 +334,9 @@ async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Pro
   return advice;
 }
 
-/** Kills all backup agents, so that no backup is newer than the data of a survivor that crashes afterwards. */
+/**
+ * Kills all backup agents, so that no backup is newer than the data of a survivor that crashes afterwards.
+ */
 async function killAgents({ installation }: Scenario): Promise<void> {
   await Promise.all(installation.unitsOn(installation.machines, "backup-agent").map((agent) => agent.kill()));
 }

@@ -1,12 +1,18 @@
 import type { Cell, EventName, Topology } from "./table";
 
-/** A known fault of the product, and the findings that it explains. Any other finding in the same cell still fails the drill. */
+/**
+ * A known fault of the product, and the findings that it explains. Any other finding in the same cell still
+ * fails the drill.
+ */
 export interface ExpectedFailure {
   readonly fault: string;
   readonly topologies: readonly Topology[];
   readonly events: readonly EventName[];
   readonly findings: RegExp;
-  /** Why the cell may also pass. Without it, a cell that passes fails the drill, so that the entry gets removed. */
+  /**
+   * Why the cell may also pass. Without it, a cell that passes fails the drill, so that the entry gets
+   * removed.
+   */
   readonly dependsOn?: string;
 }
 
@@ -22,7 +28,10 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
   },
 ];
 
-/** Returns the findings that no expected failure explains. If there are none, it returns the expected failures that did not occur. */
+/**
+ * Returns the findings that no expected failure explains. If there are none, it returns the expected failures
+ * that did not occur.
+ */
 export function unexpectedResults(cell: Cell, list = EXPECTED_FAILURES): string[] {
   const expected = entriesFor(cell, list);
   const unexplained = cell.findings.filter(

@@ -1,4 +1,5 @@
-// The program that `runPlan` starts in namespaces of its own. It cleans up nothing, because its processes and its network end with it.
+// The program that `runPlan` starts in namespaces of its own. It cleans up nothing, because its processes and
+// its network end with it.
 import { writeSync } from "node:fs";
 import { seededPrng } from "@quorate/base";
 

@@ -52,7 +52,9 @@ export async function rotateNatsSecrets(scenario: Scenario): Promise<void> {
   await checkReplaced(scenario, { credentialsFile });
 }
 
-/** Checks at each broker that a new client gets in with the present credentials, and not with the old ones. */
+/**
+ * Checks at each broker that a new client gets in with the present credentials, and not with the old ones.
+ */
 async function checkReplaced(scenario: Scenario, oldCredentials: Partial<ConnectOptions>): Promise<void> {
   const read = async (options: Partial<ConnectOptions>): Promise<true> => {
     await using client = await scenario.application.connect(options);

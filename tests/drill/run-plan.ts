@@ -11,8 +11,8 @@ import { unexpectedResults } from "./expected-failures";
 import type { Cell, Plan } from "./table";
 
 /**
- * Gives a program a network without a route out, and ends all its processes with it or with this process. The shell stays the first
- * process, because Node would not reap the brokers of killed members.
+ * Gives a program a network without a route out, and ends all its processes with it or with this process. The
+ * shell stays the first process, because Node would not reap the brokers of killed members.
  */
 const ISOLATED = [
   ...["--pdeathsig=KILL", "unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"],
@@ -28,12 +28,16 @@ const JOURNAL_TAIL_CHARS = 2000;
 
 export interface RunOptions {
   readonly onCell: (cell: Cell) => void;
-  /** If set, the logs and data of runs without unexpected failures are kept too. It is called with each such directory. */
+  /**
+   * If set, the logs and data of runs without unexpected failures are kept too. It is called with each such
+   * directory.
+   */
   readonly onKept?: ((directory: string) => void) | undefined;
 }
 
 /**
- * Runs all events of a plan. If an event leaves the cluster or the application broken, the remaining events get a new cluster and application.
+ * Runs all events of a plan. If an event leaves the cluster or the application broken, the remaining events
+ * get a new cluster and application.
  *
  * @returns What the list of expected failures doesn't explain, and where the logs are.
  */

@@ -18,7 +18,11 @@ export interface Scenario {
   readonly findings: string[];
 }
 
-/** Runs a check, and turns its exception into a finding. @returns Whether it has passed. */
+/**
+ * Runs a check, and turns its exception into a finding.
+ *
+ * @returns Whether it has passed.
+ */
 export async function check(
   { findings }: Scenario,
   name: string,

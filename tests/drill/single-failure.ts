@@ -3,7 +3,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { ExtraClients } from "./application/extra-clients";
 import { logToJournal } from "./application/progress";
 
-/** The minimum duration of a measured fault. A lock, session or job whose renewals don't get through is lost 10 s after the fault at the latest. */
+/**
+ * The minimum duration of a measured fault. A lock, session or job whose renewals don't get through is lost
+ * 10 s after the fault at the latest.
+ */
 export const FAULT_MIN_MS = 12_000;
 
 /** The failure of one process or machine, while it is being measured. */
@@ -20,7 +23,10 @@ export interface Fault {
   readonly repair: () => Promise<unknown> | void;
 }
 
-/** Causes one fault, runs its checks, and repairs it. If it is measured as a single failure, it lasts longer than a lock's TTL, however soon the application works again. */
+/**
+ * Causes one fault, runs its checks, and repairs it. If it is measured as a single failure, it lasts longer
+ * than a lock's TTL, however soon the application works again.
+ */
 export async function injectFault(
   { failure }: { readonly failure?: SingleFailure | undefined },
   { cause, meanwhile, repair }: Fault,

@@ -49,7 +49,10 @@ export interface Plan {
   readonly events: readonly EventName[];
   /** The seed that chooses the machines to hit. Without it, a fault hits the leader. */
   readonly seed?: number | undefined;
-  /** True if other tests run at the same time. Single failures are then judged like all other events, and only a call that takes seconds counts as slow. */
+  /**
+   * True if other tests run at the same time. Single failures are then judged like all other events, and only
+   * a call that takes seconds counts as slow.
+   */
   readonly isMachineBusy?: boolean;
 }
 

@@ -16,7 +16,10 @@ import type { SingleFailure } from "./single-failure";
 import { SINGLE_FAILURES, type Cell, type EventName, type Wait } from "./table";
 
 const WAIT = { withinMs: WORKS_WITHIN_MS, everyMs: 500 };
-/** In these events the whole cluster is down, for as long as the operator takes. In all others, a session must survive. */
+/**
+ * In these events the whole cluster is down, for as long as the operator takes. In all others, a session must
+ * survive.
+ */
 const OUTAGES: readonly EventName[] = [
   "stop-all",
   "quorum-loss",
@@ -30,7 +33,9 @@ const OUTAGES: readonly EventName[] = [
 const WAIT_MAX_MS = 15_000;
 /** The longest wait of any client after a single failure. */
 const FAILOVER_MAX_MS = 4000;
-/** The threshold for a slow call on a busy machine, where calls take a second now and then without any fault. */
+/**
+ * The threshold for a slow call on a busy machine, where calls take a second now and then without any fault.
+ */
 const BUSY_SLOW_CALL_MS = 5000;
 
 type Waits = Pick<Cell, "slowest" | "afterRepair" | "findings">;
@@ -84,7 +89,8 @@ export async function runAndJudgeEvent(
     failure?.period === undefined
       ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_SLOW_CALL_MS : SLOW_CALL_MS)
       : judgeSingleFailure(
-          // These clients may be connected to the failed process, and then only their own timeouts decide when they leave it.
+          // These clients may be connected to the failed process, and then only their own timeouts decide
+          // when they leave it.
           parts().filter((part) => !etcd.parts.includes(part)),
           judgedClients().flatMap(({ losses }) => losses),
           { from, to },
@@ -127,7 +133,8 @@ export function judgeSingleFailure(
   event: Period,
   fault: Period,
 ): Waits {
-  // A call that begins just before the fault or the repair may be held up by it. So each period ends that much earlier.
+  // A call that begins just before the fault or the repair may be held up by it. So each period ends that
+  // much earlier.
   const faultAt = fault.from - SLOW_CALL_MS;
   const repairAt = fault.to - SLOW_CALL_MS;
   const before = waitsOf(parts, { from: event.from, to: faultAt }, longestWait);
@@ -217,7 +224,10 @@ async function checkData(scenario: Scenario, revision: number): Promise<number> 
   return ledger.settle(stored, checkedAt);
 }
 
-/** Whether the session's key exists, and its lease can be renewed. After a restore or a recovery, an earlier session keeps its key for a while, but can't be renewed. Its end must be charged to this event. */
+/**
+ * Whether the session's key exists, and its lease can be renewed. After a restore or a recovery, an earlier
+ * session keeps its key for a while, but can't be renewed. Its end must be charged to this event.
+ */
 async function isRenewable(store: EtcdClient, key: string | undefined): Promise<boolean> {
   if (key === undefined) return false;
   const [sessionKey] = (await store.range({ key: Buffer.from(key) })).kvs;

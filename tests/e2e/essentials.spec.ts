@@ -20,7 +20,8 @@ async function jobsAt(client: EtcdClient) {
   return Object.fromEntries(kvs.map(({ key, value }) => [text(key), text(value)]));
 }
 
-// Goal: the product works at all. The tests share one cluster, and each goes on where the one before it has ended.
+// Goal: the product works at all. The tests share one cluster, and each goes on where the one before it has
+// ended.
 describe("three members", () => {
   let cluster: MemberCluster;
   let leader: string;

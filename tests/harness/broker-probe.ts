@@ -40,7 +40,8 @@ export class BrokerProbe implements AsyncDisposable {
     this.#denied.clear();
     for (const attempt of attempts) this.#try(attempt);
     await this.connection.flush(); // the broker reports a denial before it answers this
-    await new Promise((resolve) => setImmediate(resolve)); // ... and the client reports it some turns of the event loop later
+    // ... and the client reports it some turns of the event loop later.
+    await new Promise((resolve) => setImmediate(resolve));
     return attempts.map(describeAttempt).filter((text) => this.#denied.has(text));
   }
 

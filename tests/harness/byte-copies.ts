@@ -3,7 +3,10 @@ type Method = (this: Bytes, ...parameters: never[]) => unknown;
 
 const TYPED_ARRAY = Object.getPrototypeOf(Uint8Array.prototype) as object;
 
-/** The functions that copy or move bytes in JavaScript: each with its owner, its name, and a function that returns the bytes it reads. */
+/**
+ * The functions that copy or move bytes in JavaScript: each with its owner, its name, and a function that
+ * returns the bytes it reads.
+ */
 const COPY_FUNCTIONS: readonly (readonly [
   object,
   string,

@@ -5,7 +5,10 @@ import { grpcTls } from "./grpc-tls";
 
 // Each function takes a directory with the files of `writeCertificates`.
 
-/** Returns the flags with which a member of Quorate or etcd demands certificates from clients and peers, as under kubeadm. */
+/**
+ * Returns the flags with which a member of Quorate or etcd demands certificates from clients and peers, as
+ * under kubeadm.
+ */
 export function memberTlsFlags(certificates: string): string[] {
   const flags = (prefix: string, name: string): string[] => [
     `--${prefix}cert-file=${join(certificates, `${name}.crt`)}`,
@@ -39,7 +42,10 @@ export function clientFiles(certificates: string): Record<"ca" | "key" | "cert",
   return { ca: readFileSync(trustedCaFile), key: readFileSync(keyFile), cert: readFileSync(certFile) };
 }
 
-/** Returns the option `tls` of the package `nats`. Without `host`, the package looks for "localhost" in the certificate. */
+/**
+ * Returns the option `tls` of the package `nats`. Without `host`, the package looks for "localhost" in the
+ * certificate.
+ */
 export function natsTls(certificates: string): Record<"caFile" | "certFile" | "keyFile" | "host", string> {
   const { trustedCaFile, ...keyPair } = clientPaths(certificates);
   return { ...keyPair, caFile: trustedCaFile, host: "127.0.0.1" };

@@ -19,13 +19,19 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Returns the variables of this process without those that steer the tests, of which a member or a service would warn. */
+/**
+ * Returns the variables of this process without those that steer the tests, of which a member or a service
+ * would warn.
+ */
 export function inheritedEnvironment(): NodeJS.ProcessEnv {
   const testVariables = /^QUORATE_(?:TIER|STEP|SEED|CONTAINERS|PROGRAM|MUTATION|MUTANT_REPORT)$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !testVariables.test(name)));
 }
 
-/** Runs a program until it ends. A failing program is a normal result. Only a program that can't be started throws. */
+/**
+ * Runs a program until it ends. A failing program is a normal result. Only a program that can't be started
+ * throws.
+ */
 export function run(program: string, args: readonly string[], options: RunOptions): Promise<ProcessResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {
@@ -65,7 +71,10 @@ export async function succeed(
   return stdout;
 }
 
-/** Collects the output of a child process, to show it when a test fails. Keeps the last 256 KiB of each stream. */
+/**
+ * Collects the output of a child process, to show it when a test fails. Keeps the last 256 KiB of each
+ * stream.
+ */
 export class CapturedOutput {
   stdout = "";
   stderr = "";

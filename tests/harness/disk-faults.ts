@@ -14,11 +14,15 @@ import { basename, dirname, join } from "node:path";
 
 import { compileLibrary } from "./preloaded-library";
 
-// Makes the disks of real processes fail. LD_PRELOAD loads a small library (tests/faults/disks-and-clocks/disk-faults.c) into
-// them. A disk is the data directory of one member. All disks of a cluster are in one directory, the root. A second
-// directory, `<root>-faults`, stores the current faults and the data that have reached the disk.
+// Makes the disks of real processes fail. LD_PRELOAD loads a small library
+// (tests/faults/disks-and-clocks/disk-faults.c) into them. A disk is the data directory of one member. All
+// disks of a cluster are in one directory, the root. A second directory, `<root>-faults`, stores the current
+// faults and the data that have reached the disk.
 
-/** A part of a member's disk: its log, its state or its anchor. For other processes, the name of a file or directory. */
+/**
+ * A part of a member's disk: its log, its state or its anchor. For other processes, the name of a file or
+ * directory.
+ */
 export type DiskPart = "raft" | "state" | "anchor" | (string & {});
 
 export interface CallFault {
@@ -46,7 +50,10 @@ export function diskFaultsEnvironment(root: string): Record<string, string> {
   return { LD_PRELOAD: compileLibrary("disk-faults"), DISK_FAULTS_ROOT: canonical(root) };
 }
 
-/** Makes syncs of files and directories fail. As on Linux, the data that were unsynced until then never reach the disk. */
+/**
+ * Makes syncs of files and directories fail. As on Linux, the data that were unsynced until then never reach
+ * the disk.
+ */
 export function failSyncs(dataDir: string, fault: CallFault = {}): void {
   setRule(dataDir, syncRuleOffset, { ...ruleOf(fault) });
 }
@@ -90,7 +97,9 @@ export function release(dataDir: string): void {
   setFlag(dataDir, fakeSyncsOffset, 0);
 }
 
-/** The number of calls that failed, were delayed or were falsely reported as done, since the disk was created. */
+/**
+ * The number of calls that failed, were delayed or were falsely reported as done, since the disk was created.
+ */
 export function injectedFaultCount(dataDir: string): number {
   return withControl(dataDir, (file) => {
     const word = Buffer.alloc(4);
@@ -137,7 +146,10 @@ function ruleOf({ part = "", error = "EIO", times = always }: CallFault): Rule {
   return { part, times, delayMs: 0, error: constants.errno[error] };
 }
 
-/** Writes the parameters of a rule before the field that activates it, because processes read the rule at any time. */
+/**
+ * Writes the parameters of a rule before the field that activates it, because processes read the rule at any
+ * time.
+ */
 function setRule(dataDir: string, offset: number, { part, times, delayMs, error }: Rule): void {
   if (Buffer.byteLength(part) > partBytesMax) throw new Error(`"${part}" is too long for a part of a disk`);
   withControl(dataDir, (file) => {

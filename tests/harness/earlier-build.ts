@@ -7,7 +7,10 @@ import { nodeExecutable, repositoryRoot } from "./repository";
 /** The commit of the last release. Its members, services and libraries work beside those of this build. */
 export const lastCommit = "a6b1156420c3a833bf233eadd18ff8cb95cd0414";
 
-/** False if the local history doesn't contain the commit, as in a shallow clone. Call it while the tests are declared, and declare them as skipped then. A test that only returns early would count as passed. */
+/**
+ * False if the local history doesn't contain the commit, as in a shallow clone. Call it while the tests are
+ * declared, and declare them as skipped then. A test that only returns early would count as passed.
+ */
 export function hasCommit(commit: string): boolean {
   if (spawnSync("git", ["-C", repositoryRoot, "cat-file", "-e", `${commit}^{commit}`]).status === 0)
     return true;

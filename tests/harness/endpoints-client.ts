@@ -4,8 +4,9 @@ import { CallError, EtcdClient } from "./etcd-client";
 const UNAVAILABLE = 14;
 
 /**
- * A client with several endpoints that tries the next one if one is unavailable, like etcd's own clients. It also
- * repeats puts, which etcd's clients leave to their callers. That is safe for keys that are written only once.
+ * A client with several endpoints that tries the next one if one is unavailable, like etcd's own clients. It
+ * also repeats puts, which etcd's clients leave to their callers. That is safe for keys that are written only
+ * once.
  */
 export class EndpointsClient {
   /** The reason of each retry with another endpoint. */

@@ -73,7 +73,10 @@ export const etcdMethods = {
   resign: unary("/v3electionpb.Election/Resign", electionpb.ResignRequest, electionpb.ResignResponse),
 } as const;
 
-/** The methods that enable authentication. They are separate, because tests that compare responses iterate over `etcdMethods`. */
+/**
+ * The methods that enable authentication. They are separate, because tests that compare responses iterate
+ * over `etcdMethods`.
+ */
 export const authMethods = {
   userAdd: unary("/etcdserverpb.Auth/UserAdd", pb.AuthUserAddRequest, pb.AuthUserAddResponse),
   grantRole: unary(
@@ -116,7 +119,8 @@ export interface EtcdClientOptions {
 }
 
 /**
- * A minimal etcd v3 client with one connection and without retries. Tests see exactly what the server has sent.
+ * A minimal etcd v3 client with one connection and without retries. Tests see exactly what the server has
+ * sent.
  *
  * It is written by hand, so that all servers (also etcd itself) get exactly the same bytes.
  */

@@ -16,7 +16,10 @@ export function findProgram(name: string): string | undefined {
   return findIn(name, pathDirectories());
 }
 
-/** Returns the path of etcd, or `undefined` if it isn't installed. `ETCD_PROGRAM` can name another one than that on the PATH. */
+/**
+ * Returns the path of etcd, or `undefined` if it isn't installed. `ETCD_PROGRAM` can name another one than
+ * that on the PATH.
+ */
 export function etcdProgram(): string | undefined {
   return process.env["ETCD_PROGRAM"] ?? findProgram("etcd");
 }
@@ -28,7 +31,10 @@ export interface EtcdServerOptions {
   readonly snapshot?: string;
   /** Where the members reach each other. Default: 127.0.0.1. */
   readonly advertised?: AdvertisedHost;
-  /** A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
+  /**
+   * A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need
+   * certificates.
+   */
   readonly certificates?: string | undefined;
 }
 

@@ -7,7 +7,8 @@ import { run } from "./child-process";
 /**
  * Saves a snapshot with etcd's own etcdctl, and returns its path.
  *
- * @param path If it ends in `.zip`, the file is zipped as k3s does it: one deflated entry, whose sizes follow its data.
+ * @param path If it ends in `.zip`, the file is zipped as k3s does it: one deflated entry, whose sizes follow
+ *   its data.
  */
 export async function saveSnapshot(connectionFlags: readonly string[], path: string): Promise<string> {
   const plain = path.replace(/\.zip$/, "");

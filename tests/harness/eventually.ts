@@ -15,7 +15,8 @@ export interface EventuallyOptions {
 /**
  * Calls `check` repeatedly until it returns something other than `undefined` or `false`, and returns that.
  *
- * An exception of `check` counts as "not yet", because checks of a starting server fail in many ways. That of the last attempt becomes the cause of the final error.
+ * An exception of `check` counts as "not yet", because checks of a starting server fail in many ways. That of
+ * the last attempt becomes the cause of the final error.
  *
  * @param what Completes the sentence "Waited in vain for …".
  * @throws {NotInTimeError} The condition was still false after `withinMs`.

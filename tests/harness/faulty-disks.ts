@@ -7,7 +7,10 @@ import { losePower, type PowerLoss } from "./power-loss";
 import { QuorateCluster, type QuorateOptions } from "./quorate-cluster";
 import { temporaryDirectory } from "./temporary-directory";
 
-/** Returns options for a cluster with faulty disks. `diskOf` returns a disk for the functions of disk-faults.ts. */
+/**
+ * Returns options for a cluster with faulty disks. `diskOf` returns a disk for the functions of
+ * disk-faults.ts.
+ */
 export async function onFaultyDisks(options: QuorateOptions): Promise<QuorateOptions> {
   const directory = options.directory ?? (await temporaryDirectory("faulty-disks"));
   const root = join(realpathSync(directory.path), "data");

@@ -3,8 +3,9 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { credentials, type ChannelCredentials, type VerifyOptions } from "@grpc/grpc-js";
 
 /**
- * Credentials for TLS that also work with an IP address. grpc-js sends that as the server name, which Node refuses. Its public option for
- * another name would also check the certificate against that name, and no longer against the address.
+ * Credentials for TLS that also work with an IP address. grpc-js sends that as the server name, which Node
+ * refuses. Its public option for another name would also check the certificate against that name, and no
+ * longer against the address.
  */
 export function grpcTls(options: SecureContextOptions, verify?: VerifyOptions): ChannelCredentials {
   const tls = credentials.createFromSecureContext(createSecureContext(options), verify);

@@ -13,8 +13,9 @@ const NAME = "c";
 const WITHIN_MS = 60_000;
 
 /**
- * A cluster on a broker with users and permissions, as `quorate broker-config` writes them. It has three raft-nodes n1
- * to n3 (ids a1 to a3), a fan-out and a gateway, and also a client user `app` and an operator `ops`.
+ * A cluster on a broker with users and permissions, as `quorate broker-config` writes them. It has three
+ * raft-nodes n1 to n3 (ids a1 to a3), a fan-out and a gateway, and also a client user `app` and an operator
+ * `ops`.
  */
 export class GuardedCluster implements AsyncDisposable {
   readonly name = NAME;
@@ -55,8 +56,8 @@ export class GuardedCluster implements AsyncDisposable {
   }
 
   /**
-   * Writes users and permissions for these raft-nodes (`n1=a1,...`) and all other users, and makes the broker reload
-   * them.
+   * Writes users and permissions for these raft-nodes (`n1=a1,...`) and all other users, and makes the broker
+   * reload them.
    */
   async allowNodes(nodes: string): Promise<void> {
     const { exitCode, stderr } = await run(

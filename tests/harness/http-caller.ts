@@ -7,7 +7,10 @@ export interface HttpResponse {
   readonly headers: Headers;
 }
 
-/** Sends HTTP/1 requests to the etcd API, like curl and clients of etcd's JSON gateway. Reuses its connections. */
+/**
+ * Sends HTTP/1 requests to the etcd API, like curl and clients of etcd's JSON gateway. Reuses its
+ * connections.
+ */
 export class HttpCaller {
   /** @param address host:port */
   constructor(private readonly address: string) {}

@@ -7,8 +7,8 @@ export const JETSTREAM_LOGIN = { user: "bench", pass: "secret" };
 const BUCKET = "bench";
 
 /**
- * A key-value bucket of JetStream. Reads go to the bucket's leader, which is the closest to linearizable reads that
- * JetStream has.
+ * A key-value bucket of JetStream. Reads go to the bucket's leader, which is the closest to linearizable
+ * reads that JetStream has.
  */
 export class JetStreamBucket implements AsyncDisposable {
   private constructor(
@@ -50,7 +50,11 @@ export class JetStreamBucket implements AsyncDisposable {
     await this.bucket.put(key, value);
   }
 
-  /** Puts a key that has this revision, or with 0 a new one. @returns Its next revision. */
+  /**
+   * Puts a key that has this revision, or with 0 a new one.
+   *
+   * @returns Its next revision.
+   */
   update(key: string, value: Uint8Array, revision: number): Promise<number> {
     return this.bucket.put(key, value, { previousSeq: revision });
   }

@@ -26,9 +26,10 @@ export class JetStreamCluster implements AsyncDisposable {
 
   /**
    * @param sync "always" syncs each write if the server can. "default" leaves `sync_interval` at two minutes.
-   * @param certificates A directory with the files of `writeCertificates`. All connections then use TLS, and clients must log in.
-   * @throws {Error} nats-server isn't installed, or the bucket could not be created. The message contains the servers'
-   *   logs.
+   * @param certificates A directory with the files of `writeCertificates`. All connections then use TLS, and
+   *   clients must log in.
+   * @throws {Error} nats-server isn't installed, or the bucket could not be created. The message contains the
+   *   servers' logs.
    */
   static async start(
     sync: "always" | "default" = "always",

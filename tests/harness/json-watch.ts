@@ -14,7 +14,10 @@ export interface JsonWatchOptions {
   readonly token?: string;
 }
 
-/** A watch over the NATS API with the plain `nats` package. Its messages are JSON, with keys and values as text. */
+/**
+ * A watch over the NATS API with the plain `nats` package. Its messages are JSON, with keys and values as
+ * text.
+ */
 export class JsonWatch {
   readonly messages: JsonWatchMessage[] = [];
 

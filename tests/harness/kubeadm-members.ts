@@ -91,7 +91,11 @@ export class KubeadmMembers implements AsyncDisposable {
     return Object.entries(files).map(([flag, file]) => `--etcd-${flag}=${join(this.directory.path, file)}`);
   }
 
-  /** Runs a command of `quorate` with the certificate of an API server. @returns Its output. */
+  /**
+   * Runs a command of `quorate` with the certificate of an API server.
+   *
+   * @returns Its output.
+   */
   quorate(...args: readonly string[]): Promise<string> {
     const files = { cacert: "ca.crt", cert: "client.crt", key: "client.key" };
     return succeed(nodeExecutable, [

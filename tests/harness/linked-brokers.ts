@@ -28,8 +28,8 @@ export interface Route {
 const LISTENS_WITHIN_MS = 10_000;
 
 /**
- * Clustered NATS brokers whose routes all use links that can be broken. The brokers don't announce any addresses,
- * because servers and clients would use them to bypass the links.
+ * Clustered NATS brokers whose routes all use links that can be broken. The brokers don't announce any
+ * addresses, because servers and clients would use them to bypass the links.
  */
 export class LinkedBrokers implements AsyncDisposable {
   private constructor(

@@ -17,7 +17,10 @@ import { untilWritable } from "./until-writable";
 
 export interface LinkedClusterOptions {
   readonly members: number;
-  /** The number of brokers. The members are spread over them round-robin. Fan-outs and gateways know all of them. */
+  /**
+   * The number of brokers. The members are spread over them round-robin. Fan-outs and gateways know all of
+   * them.
+   */
   readonly brokers: number;
   readonly gateways: number;
   readonly fanouts: number;
@@ -27,7 +30,10 @@ export interface LinkedClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** More flags for gateways. */
   readonly gatewayFlags?: readonly string[];
-  /** The path of `certificatesDirectory`. With it, brokers and gateways demand certificates, and each initial member names its gateway. */
+  /**
+   * The path of `certificatesDirectory`. With it, brokers and gateways demand certificates, and each initial
+   * member names its gateway.
+   */
   readonly certificates?: string;
   /**
    * Returns additional environment variables for the raft-node with this name.
@@ -56,8 +62,8 @@ const JOIN_WITHIN_MS = 60_000;
 const START_WITHIN_MS = 90_000;
 
 /**
- * A cluster of real processes with clustered brokers. All connections, except those of clients to gateways, use links
- * that can be broken. `quorate dev` has only one broker and no such links.
+ * A cluster of real processes with clustered brokers. All connections, except those of clients to gateways,
+ * use links that can be broken. `quorate dev` has only one broker and no such links.
  */
 export class LinkedCluster implements RunningCluster, AsyncDisposable {
   readonly #services: ServiceProcess[] = [];
@@ -128,7 +134,10 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     return this.namesOf("raft-node");
   }
 
-  /** Links that must be broken to separate a process from others. Direct ones are shared, so all of them are among these. */
+  /**
+   * Links that must be broken to separate a process from others. Direct ones are shared, so all of them are
+   * among these.
+   */
   linksOf(process: string): readonly TcpLink[] {
     const brokerLinks = this.links.filter((entry) => entry.process === process);
     return [...brokerLinks.map(({ link }) => link), ...this.directLinks];
@@ -167,7 +176,10 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     return readFileSync(join(this.dataDir, "logs", `${name}.log`), "utf8");
   }
 
-  /** Starts, kills, pauses or resumes a process. Unlike `quorate dev`, it does nothing if the command doesn't fit the state of the process. */
+  /**
+   * Starts, kills, pauses or resumes a process. Unlike `quorate dev`, it does nothing if the command doesn't
+   * fit the state of the process.
+   */
   async control(verb: ProcessCommand, name: string): Promise<void> {
     const supervised = this.supervisorOf(name);
     switch (verb) {
@@ -197,7 +209,11 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     }
   }
 
-  /** Adds a learner. Returns when it is running and its name is known in the cluster. @returns Its name and id. */
+  /**
+   * Adds a learner. Returns when it is running and its name is known in the cluster.
+   *
+   * @returns Its name and id.
+   */
   async addLearner(
     ...flags: readonly string[]
   ): Promise<{ readonly name: string; readonly memberId: string }> {

@@ -40,8 +40,9 @@ export function listenersOf(pid: number): readonly Listener[] {
 }
 
 /**
- * Returns a test of whether a process, or one of its present descendants, has a TCP socket with a local port. Only for Linux and IPv4.
- * The kernel needs many milliseconds to list all sockets, so the test doesn't block: links in this process must go on meanwhile.
+ * Returns a test of whether a process, or one of its present descendants, has a TCP socket with a local port.
+ * Only for Linux and IPv4. The kernel needs many milliseconds to list all sockets, so the test doesn't block:
+ * links in this process must go on meanwhile.
  */
 export function portOwnershipTest(pid: number): (port: number) => Promise<boolean> {
   const owners = processTree(pid);
@@ -57,10 +58,12 @@ export function portOwnershipTest(pid: number): (port: number) => Promise<boolea
 }
 
 /**
- * Requests a key at each TCP address, from a process without credentials, which belongs to another user if the tests run as root.
+ * Requests a key at each TCP address, from a process without credentials, which belongs to another user if
+ * the tests run as root.
  *
  * @param enter The command that enters the network of these addresses.
- * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the connection.
+ * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the
+ *   connection.
  */
 export async function probeWithoutCredentials(
   addresses: readonly string[],

@@ -11,13 +11,15 @@ export interface ProcessPlan {
 }
 
 /**
- * Exit codes after which a raft-node is not restarted, because that would not help: corrupt, fenced, removed, version
- * too old (see its README).
+ * Exit codes after which a raft-node is not restarted, because that would not help: corrupt, fenced, removed,
+ * version too old (see its README).
  */
 const FATAL_EXIT_CODES = [73, 74, 77, 78];
 const RESTART_AFTER_MS = 300;
 
-/** A process that is restarted when it ends by itself, as by a service manager. After `kill` it stays down. */
+/**
+ * A process that is restarted when it ends by itself, as by a service manager. After `kill` it stays down.
+ */
 export class ManagedProcess extends SupervisedProcess {
   /** The exit codes of all times when it ended by itself; `null` for a signal. */
   readonly unrequestedExits: (number | null)[] = [];

@@ -34,7 +34,10 @@ export interface MemberClusterOptions {
   readonly flags?: readonly string[];
   /** Whether all URLs are https, or only those for the other members. */
   readonly isEncrypted?: boolean | "peers";
-  /** A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
+  /**
+   * A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need
+   * certificates.
+   */
   readonly certificates?: string | undefined;
   readonly natsScheme?: "nats" | "tls";
   /** Where the members reach each other. Default: 127.0.0.1. */
@@ -45,7 +48,10 @@ export interface MemberClusterOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** Flags for a small ballast file. By default each member would write and sync 64 MiB, ten seconds after its start. */
+/**
+ * Flags for a small ballast file. By default each member would write and sync 64 MiB, ten seconds after its
+ * start.
+ */
 export const SMALL_BALLAST = ["--ballast-bytes", `${1024 * 1024}`];
 
 const TOKEN = "stacked";
@@ -54,8 +60,8 @@ const PORTS_PER_MEMBER = 4;
 const ALL_SERVE_MS = 60_000;
 
 /**
- * A cluster in which each member is a single `quorate member` process with its own broker. The members are not started
- * at first.
+ * A cluster in which each member is a single `quorate member` process with its own broker. The members are
+ * not started at first.
  */
 export class MemberCluster implements AsyncDisposable {
   /** All processes, also those of a member that was started again while they still ran. */
@@ -146,7 +152,11 @@ export class MemberCluster implements AsyncDisposable {
     Object.assign(this.planOf(name), changes);
   }
 
-  /** Lets the member run another build from its next start on. @param program The path of its `quorate`. */
+  /**
+   * Lets the member run another build from its next start on.
+   *
+   * @param program The path of its `quorate`.
+   */
   install(name: string, program: string): void {
     this.#programs.set(name, program);
   }
@@ -166,7 +176,9 @@ export class MemberCluster implements AsyncDisposable {
     return TOKEN;
   }
 
-  /** Returns the leader, once all initial members are serving, agree on it and know each other's addresses. */
+  /**
+   * Returns the leader, once all initial members are serving, agree on it and know each other's addresses.
+   */
   async leader(): Promise<string> {
     const tls = clientTls(this.options.certificates);
     const clients = this.initialMembers.map(
@@ -241,7 +253,11 @@ export class MemberCluster implements AsyncDisposable {
     return this.#running.get(name)?.child.pid;
   }
 
-  /** Waits until the member has ended by itself. @returns Its exit code, or the signal of which it died. */
+  /**
+   * Waits until the member has ended by itself.
+   *
+   * @returns Its exit code, or the signal of which it died.
+   */
   async ended(name: string): Promise<number | NodeJS.Signals | null> {
     const { child } = this.#running.get(name)!;
     if (child.exitCode === null && child.signalCode === null)
@@ -316,7 +332,10 @@ export class MemberCluster implements AsyncDisposable {
   }
 }
 
-/** Whether all these members have published their client URLs. Members serve a moment before that, and until then they count as members that have never run. */
+/**
+ * Whether all these members have published their client URLs. Members serve a moment before that, and until
+ * then they count as members that have never run.
+ */
 async function knowEachOther(clients: readonly EtcdClient[], ids: readonly string[]): Promise<boolean> {
   // With users, the list needs a login. Such a cluster has run for long enough.
   const lists = await Promise.all(clients.map((client) => client.memberList().catch(() => undefined)));

@@ -13,8 +13,8 @@ interface ReportedState {
   readonly appliedIndex: number;
   readonly revision: number;
   /**
-   * A hash over the effects of all applied commands. If members have different hashes at the same index, their data
-   * have diverged.
+   * A hash over the effects of all applied commands. If members have different hashes at the same index,
+   * their data have diverged.
    */
   readonly effectHash: number;
   /** True if its log has lost entries that it doesn't have back yet. */
@@ -104,8 +104,8 @@ class StatusConnections implements AsyncDisposable {
   }
 
   /**
-   * Closes the connection of a member with its own broker, because that broker may have been restarted. The next
-   * request opens another one.
+   * Closes the connection of a member with its own broker, because that broker may have been restarted. The
+   * next request opens another one.
    */
   async forget(member: string): Promise<void> {
     if (this.cluster.connectAsAdmin === undefined) return;

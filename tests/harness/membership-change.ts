@@ -6,8 +6,9 @@ const ALREADY_APPLIED_ERRORS: Readonly<Record<string, RegExp>> = {
 };
 
 /**
- * Prepares a change of the membership for `eventually`. An attempt may fail although it has taken effect, for example in an election.
- * All later attempts are then refused, and that refusal counts as success. It doesn't count if no attempt has failed otherwise.
+ * Prepares a change of the membership for `eventually`. An attempt may fail although it has taken effect, for
+ * example in an election. All later attempts are then refused, and that refusal counts as success. It doesn't
+ * count if no attempt has failed otherwise.
  *
  * @param kind "add", "promote" or "remove".
  * @returns One attempt. It resolves with `true` after such a refusal.

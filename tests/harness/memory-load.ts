@@ -37,7 +37,10 @@ export function treeMemory(pid: number): TreeMemory {
   return { resident: sum("VmRSS"), anonymous: sum("RssAnon"), peak: sum("VmHWM") };
 }
 
-/** Workloads that make a server use much memory. Calls that are refused with "too many requests" are retried, and other failures are thrown. */
+/**
+ * Workloads that make a server use much memory. Calls that are refused with "too many requests" are retried,
+ * and other failures are thrown.
+ */
 export class MemoryLoad implements Disposable {
   /** The number of calls that were refused. */
   refused = 0;
@@ -85,7 +88,11 @@ export class MemoryLoad implements Disposable {
     });
   }
 
-  /** Sends one request many times at once, and drops the responses. @returns The status of each call. */
+  /**
+   * Sends one request many times at once, and drops the responses.
+   *
+   * @returns The status of each call.
+   */
   flood(path: string, request: Uint8Array, callers: number, timeoutMs: number): Promise<number[]> {
     const calls = Array.from({ length: callers }, (_, index) => {
       const stream = this.#open(this.#sessions[index % this.#sessions.length]!, path, {
@@ -99,7 +106,11 @@ export class MemoryLoad implements Disposable {
     return Promise.all(calls);
   }
 
-  /** Opens a stream with watchers of random keys. @returns The first refusal, or `undefined` when all are created. */
+  /**
+   * Opens a stream with watchers of random keys.
+   *
+   * @returns The first refusal, or `undefined` when all are created.
+   */
   watch(watchers: number, keyBytes: number): Promise<string | undefined> {
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Watch/Watch");
     const create = () =>
@@ -121,7 +132,11 @@ export class MemoryLoad implements Disposable {
     });
   }
 
-  /** Watches from a revision on. @returns The number of events of each response, until so many have come. */
+  /**
+   * Watches from a revision on.
+   *
+   * @returns The number of events of each response, until so many have come.
+   */
   readEvents(createRequest: pb.WatchCreateRequest.$Properties, events: number): Promise<number[]> {
     const stream = this.#open(this.#sessions[1]!, "/etcdserverpb.Watch/Watch");
     stream.write(frameMessage(pb.WatchRequest.encode({ createRequest }).finish()));

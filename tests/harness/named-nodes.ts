@@ -13,7 +13,10 @@ import { temporaryDirectory } from "./temporary-directory";
 const QUORATE = serviceMain("quorate");
 const WAIT = { withinMs: 120_000 };
 
-/** Raft-nodes that a test starts with `quorate raft-node` and flags of its own, on one broker with the permissions of `broker-config`. */
+/**
+ * Raft-nodes that a test starts with `quorate raft-node` and flags of its own, on one broker with the
+ * permissions of `broker-config`.
+ */
 export class NamedNodes implements AsyncDisposable {
   readonly client: EtcdClient;
   readonly #processes = new Map<string, ManagedProcess>();
@@ -71,7 +74,11 @@ export class NamedNodes implements AsyncDisposable {
     this.#run(name, [...this.#commandOf("raft-node", "node"), ...nodeFlags, ...flags]);
   }
 
-  /** Starts a raft-node that must refuse. @returns Its log. */
+  /**
+   * Starts a raft-node that must refuse.
+   *
+   * @returns Its log.
+   */
   async refusalOf(name: string, ...flags: readonly string[]): Promise<string> {
     this.start(name, ...flags);
     await this.until(`${name} to end`, () => this.#processes.get(name)!.unrequestedExits.length > 0);
@@ -103,7 +110,11 @@ export class NamedNodes implements AsyncDisposable {
     return id!;
   }
 
-  /** Waits for these members, such as "n1 n2 n3:learner", each with another id than the `former` ones. @returns Their ids by name. */
+  /**
+   * Waits for these members, such as "n1 n2 n3:learner", each with another id than the `former` ones.
+   *
+   * @returns Their ids by name.
+   */
   untilMembers(expected: string, former: readonly string[] = []): Promise<Record<string, string>> {
     return this.until(`the members ${expected}`, async () => {
       const { members } = await this.client.memberList();

@@ -41,7 +41,10 @@ export class NatsCaller implements AsyncDisposable {
     return new NatsCaller(await connect({ servers: [url], name: "tests", ...once, ...user }));
   }
 
-  /** @throws {NatsError} Code "503" if the subject has no subscribers, "TIMEOUT" if there was no response in time. */
+  /**
+   * @throws {NatsError} Code "503" if the subject has no subscribers, "TIMEOUT" if there was no response in
+   *   time.
+   */
   async request(
     subject: string,
     { data, contentType }: NatsRequest,

@@ -49,7 +49,11 @@ export class NatsOperator {
     this.#revocations[publicKey] = Math.ceil(Date.now() / 1000);
   }
 
-  /** Returns the brokers' configuration. @param streams Private exports and their imports: FROM, TO and the subject. */
+  /**
+   * Returns the brokers' configuration.
+   *
+   * @param streams Private exports and their imports: FROM, TO and the subject.
+   */
   configuration(streams: readonly (readonly string[])[] = []): string {
     const accounts = [...this.#accounts].map(([name, key]) => {
       const exports = streams

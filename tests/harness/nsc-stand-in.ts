@@ -5,7 +5,10 @@ import { parseArgs } from "node:util";
 import { succeed } from "./child-process";
 import { NatsOperator } from "./nats-operator";
 
-/** A shell script that stands in for `nsc`. It knows no user at first. Instead of a user's credentials it prints the flags with which the user was added. */
+/**
+ * A shell script that stands in for `nsc`. It knows no user at first. Instead of a user's credentials it
+ * prints the flags with which the user was added.
+ */
 const NSC = String.raw`#!/bin/sh
 case "$1 $2" in
   "add user") shift 2; printf '%s\n' "$@" > "$0.$2.$4" ;;
@@ -20,7 +23,8 @@ export function writeNscStandIn(directory: string): void {
 }
 
 /**
- * Runs the script `nsc-users.sh` in `out`, and signs these users as the script has asked. Neither Debian nor conda-forge has `nsc`.
+ * Runs the script `nsc-users.sh` in `out`, and signs these users as the script has asked. Neither Debian nor
+ * conda-forge has `nsc`.
  *
  * @returns The brokers' configuration.
  */

@@ -22,7 +22,10 @@ export interface ObjectStorageProgram {
   /** Returns the command line. The first port is for S3. */
   arguments(directory: string, ports: readonly number[]): readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** True if the server lists multipart uploads by full name only, so that no prefix finds them. It removes old ones itself after a day. */
+  /**
+   * True if the server lists multipart uploads by full name only, so that no prefix finds them. It removes
+   * old ones itself after a day.
+   */
   readonly hidesUploads?: true;
 }
 

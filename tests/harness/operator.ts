@@ -46,20 +46,29 @@ const WAIT = { withinMs: 90_000, everyMs: 100 };
 const CALL_MS = 3000;
 const LOG_LINES = 25;
 
-/** Makes a directory with the files of `writeCertificates`. Their CA is a root, because Node's clients trust no other. */
+/**
+ * Makes a directory with the files of `writeCertificates`. Their CA is a root, because Node's clients trust
+ * no other.
+ */
 export async function certificatesDirectory(): Promise<TemporaryDirectory> {
   const directory = await temporaryDirectory("certificates");
   writeCertificates(directory.path, new TestAuthority("etcd-ca"));
   return directory;
 }
 
-/** Returns the last lines of a log. It leaves out the brokers' attempts to connect, which would fill all lines. */
+/**
+ * Returns the last lines of a log. It leaves out the brokers' attempts to connect, which would fill all
+ * lines.
+ */
 function logTail(log: string): string {
   const lines = log.split("\n").filter((line) => !line.includes('"service":"nats-server"'));
   return lines.slice(-LOG_LINES).join("\n");
 }
 
-/** Operates a cluster that has TLS and users: it writes to it, remembers what was acknowledged, and runs the product's own tools on it. */
+/**
+ * Operates a cluster that has TLS and users: it writes to it, remembers what was acknowledged, and runs the
+ * product's own tools on it.
+ */
 export class Operator implements Disposable {
   readonly #clients = new Map<string, EtcdClient>();
   readonly #acknowledged = new Set<string>();
@@ -121,7 +130,10 @@ export class Operator implements Disposable {
     await retry(() => client.call(authMethods.enable, {}));
   }
 
-  /** Writes a new key as soon as this member takes writes. From then on `untilHealthy` requires the key to exist. */
+  /**
+   * Writes a new key as soon as this member takes writes. From then on `untilHealthy` requires the key to
+   * exist.
+   */
   write(name: string): Promise<Write> {
     return this.until(`${name} to acknowledge a write`, async () => {
       const key = `${WRITTEN_PREFIX}${(this.#writes += 1)}.`;
@@ -225,7 +237,11 @@ export class Operator implements Disposable {
     return (JSON.parse(stdout) as { readonly events: readonly ClusterEvent[] }).events;
   }
 
-  /** Whether `/readyz` answers with 200. @throws Nothing listens at the member's client address. */
+  /**
+   * Whether `/readyz` answers with 200.
+   *
+   * @throws Nothing listens at the member's client address.
+   */
   async isReady(name: string): Promise<boolean> {
     return (await this.#get(name, "/readyz")).resume().statusCode === 200;
   }
@@ -241,7 +257,10 @@ export class Operator implements Disposable {
     });
   }
 
-  /** Waits until exactly these members are the voters of one cluster, and each is ready and has all acknowledged writes. */
+  /**
+   * Waits until exactly these members are the voters of one cluster, and each is ready and has all
+   * acknowledged writes.
+   */
   async untilConverged(names: readonly string[], learners: readonly string[] = []): Promise<void> {
     await this.until(
       `${names.join(", ")} to be one cluster with all writes`,

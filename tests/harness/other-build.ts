@@ -5,9 +5,9 @@ import { CapturedOutput, killAndWait, run, type ProcessResult } from "./child-pr
 import type { QuorateCluster } from "./quorate-cluster";
 
 /**
- * Runs processes of a cluster with another version than the cluster's own. Each one replaces a killed process and uses
- * its options and data. The cluster's supervisor doesn't know them. `cluster.tell("start", …)` starts the original
- * version again.
+ * Runs processes of a cluster with another version than the cluster's own. Each one replaces a killed process
+ * and uses its options and data. The cluster's supervisor doesn't know them. `cluster.tell("start", …)`
+ * starts the original version again.
  */
 export class OtherBuild implements AsyncDisposable {
   readonly #children = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
@@ -34,7 +34,11 @@ export class OtherBuild implements AsyncDisposable {
     return run(program, args, { timeoutMs: 20_000 });
   }
 
-  /** Ends a process that this object has started. @returns Its output. */
+  /**
+   * Ends a process that this object has started.
+   *
+   * @returns Its output.
+   */
   async end(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<string> {
     const running = this.#children.get(name);
     if (running === undefined) throw new Error(`${name} does not run from ${this.root}`);

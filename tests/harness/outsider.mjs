@@ -1,5 +1,5 @@
-// Asks each given port of this machine for a key, in every protocol of a member, without any credentials. Prints what each port gave.
-// Arguments: the cluster's name, the key, its value, and addresses as HOST:PORT.
+// Asks each given port of this machine for a key, in every protocol of a member, without any credentials.
+// Prints what each port gave. Arguments: the cluster's name, the key, its value, and addresses as HOST:PORT.
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";

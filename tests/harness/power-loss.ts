@@ -17,15 +17,15 @@ import { faultsDirectoryOf } from "./disk-faults";
 
 export interface PowerLoss {
   /**
-   * Returns a random number in [0, 1): the fraction of unsynced data at the end of a file that is kept, because a kernel may
-   * write them at any time. Default: no unsynced data are kept.
+   * Returns a random number in [0, 1): the fraction of unsynced data at the end of a file that is kept,
+   * because a kernel may write them at any time. Default: no unsynced data are kept.
    */
   readonly random?: () => number;
 }
 
 /**
- * Changes the files to what a power loss would have left on the disk: only synced content with synced names. All
- * processes that use the disk must have ended, and none may start before this returns.
+ * Changes the files to what a power loss would have left on the disk: only synced content with synced names.
+ * All processes that use the disk must have ended, and none may start before this returns.
  *
  * @param dataDir The disk of processes that ran with `diskFaultsEnvironment` since it was empty, or since
  *   `markAllDurable`.
@@ -135,7 +135,10 @@ function randomTornTails(
   return tailsById;
 }
 
-/** Returns the id under which the library tracks a file, or `undefined` if no process has opened the file or synced its directory. */
+/**
+ * Returns the id under which the library tracks a file, or `undefined` if no process has opened the file or
+ * synced its directory.
+ */
 function idOf(faultsDirectory: string, path: string): string | undefined {
   try {
     return readlinkSync(join(faultsDirectory, "live", `${statSync(path).ino}`));

@@ -7,7 +7,10 @@ import { repositoryRoot } from "./repository";
 
 // Small C libraries that LD_PRELOAD loads into real processes, where they replace system calls.
 
-/** The compiler's flags. The sources limit the length of paths, but the compiler can't verify that, so its warnings about truncation are off. */
+/**
+ * The compiler's flags. The sources limit the length of paths, but the compiler can't verify that, so its
+ * warnings about truncation are off.
+ */
 const FLAGS = [
   "-shared",
   "-fPIC",

@@ -1,7 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 
 /**
- * The peak resident memory of a running process in MiB, since its start or the last `forgetPeakMemory`. Linux only.
+ * The peak resident memory of a running process in MiB, since its start or the last `forgetPeakMemory`. Linux
+ * only.
  */
 export function peakMemoryMib(pid: number): number {
   return Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;

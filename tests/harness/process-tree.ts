@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
 
-/** The ids of a process and all its running descendants. On other systems than Linux, only the process itself. */
+/**
+ * The ids of a process and all its running descendants. On other systems than Linux, only the process itself.
+ */
 export function processTree(pid: number): readonly number[] {
   return [pid, ...childrenOf(pid).flatMap(processTree)];
 }

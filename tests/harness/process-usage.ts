@@ -16,7 +16,10 @@ export interface ProcessUsage {
   readonly writtenBytes: number;
 }
 
-/** Adds up the resources of some processes. Ended ones don't count. On other systems than Linux, all values are 0. */
+/**
+ * Adds up the resources of some processes. Ended ones don't count. On other systems than Linux, all values
+ * are 0.
+ */
 export function processUsage(pids: readonly number[]): ProcessUsage {
   let ticks = 0;
   let pages = 0;

@@ -86,8 +86,8 @@ export interface AddressedCluster extends Pick<
   "name" | "processes" | "process" | "members" | "address" | "brokerUrl"
 > {
   /**
-   * Only for brokers that restrict who may ask a member for its status: opens a connection to the member's broker as a
-   * user with this permission.
+   * Only for brokers that restrict who may ask a member for its status: opens a connection to the member's
+   * broker as a user with this permission.
    */
   connectAsAdmin?(member: string): Promise<NatsCaller>;
 }
@@ -97,8 +97,8 @@ export interface AddressedCluster extends Pick<
  *
  * Disposing of it ends all processes, even if the supervisor doesn't answer any more.
  *
- * Healing would hide corruption that a test is looking for. So disposing fails if a member has quarantined data, unless the test has given
- * `--auto-heal` itself, on or off.
+ * Healing would hide corruption that a test is looking for. So disposing fails if a member has quarantined
+ * data, unless the test has given `--auto-heal` itself, on or off.
  */
 export class QuorateCluster implements AsyncDisposable {
   readonly #directory: TemporaryDirectory;
@@ -131,8 +131,8 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /**
-   * A cluster that another process starts, with its data in `data` of `directory`. This object only observes it and
-   * disposes of it.
+   * A cluster that another process starts, with its data in `data` of `directory`. This object only observes
+   * it and disposes of it.
    */
   static in(directory: TemporaryDirectory): QuorateCluster {
     return new QuorateCluster(directory, {});
@@ -186,7 +186,10 @@ export class QuorateCluster implements AsyncDisposable {
     return this.process("broker1").url ?? "";
   }
 
-  /** How an additional service connects to the broker, with the secret that gives access to the internal subjects. */
+  /**
+   * How an additional service connects to the broker, with the secret that gives access to the internal
+   * subjects.
+   */
   get serviceAccess(): ReturnType<typeof brokerAccess> {
     return brokerAccess({ natsUrl: [this.brokerUrl], brokerCredentials: this.#serviceCredentials });
   }
@@ -208,7 +211,10 @@ export class QuorateCluster implements AsyncDisposable {
     return readFileSync(join(this.dataDir, "logs", `${name}.log`), "utf8");
   }
 
-  /** Kills, pauses, resumes or starts a process. After "kill" the process has ended; after "start" it may still be starting. */
+  /**
+   * Kills, pauses, resumes or starts a process. After "kill" the process has ended; after "start" it may
+   * still be starting.
+   */
   async control(verb: ProcessCommand, name: string): Promise<void> {
     const { pid } = this.process(name);
     const { ok, message } = await this.#requestSupervisor({ command: verb, name });
@@ -218,7 +224,11 @@ export class QuorateCluster implements AsyncDisposable {
     }
   }
 
-  /** Adds a member. Returns when it has caught up and is a voter, or a learner. @returns Its name. */
+  /**
+   * Adds a member. Returns when it has caught up and is a voter, or a learner.
+   *
+   * @returns Its name.
+   */
   async addMember(kind: "voter" | "learner" = "voter"): Promise<string> {
     const before = new Set(this.members);
     const flags = kind === "learner" ? ["--learner"] : [];
@@ -231,7 +241,11 @@ export class QuorateCluster implements AsyncDisposable {
     await this.#quorate(["dev", "remove", name, "--data-dir", this.dataDir]);
   }
 
-  /** Waits until a write is acknowledged. @returns The milliseconds that this took. */
+  /**
+   * Waits until a write is acknowledged.
+   *
+   * @returns The milliseconds that this took.
+   */
   async untilWritable(withinMs: number): Promise<number> {
     return await untilWritable(this.address(), withinMs);
   }
@@ -249,7 +263,8 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /**
-   * Kills all processes and ends their supervisor. Nobody needs the data any more, so no process has to stop gracefully.
+   * Kills all processes and ends their supervisor. Nobody needs the data any more, so no process has to stop
+   * gracefully.
    *
    * @returns False if the supervisor did not do it.
    */
@@ -281,7 +296,10 @@ export class QuorateCluster implements AsyncDisposable {
     return JSON.parse(readFileSync(this.#descriptionPath, "utf8")) as ClusterDescription;
   }
 
-  /** Sends a request to the supervisor, as `quorate dev kill` and others do. Starting such a command would take half a second of CPU time. */
+  /**
+   * Sends a request to the supervisor, as `quorate dev kill` and others do. Starting such a command would
+   * take half a second of CPU time.
+   */
   #requestSupervisor(request: ControlRequest): Promise<ControlResponse> {
     const { supervisor } = this.#description();
     if (supervisor === undefined) throw new Error("The cluster was stopped");

@@ -31,7 +31,10 @@ export class RunningCommand implements AsyncDisposable {
   }
 }
 
-/** Runs a program in a terminal of its own. All that it prints is in `stdout`. No argument may have a single quote. */
+/**
+ * Runs a program in a terminal of its own. All that it prints is in `stdout`. No argument may have a single
+ * quote.
+ */
 export function inTerminal(args: readonly string[]): RunningCommand {
   const line = `exec ${args.map((arg) => `'${arg}'`).join(" ")}`;
   return new RunningCommand(spawn("script", ["-qec", line, "/dev/null"]));

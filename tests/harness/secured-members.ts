@@ -11,7 +11,10 @@ export interface SecuredOptions extends Omit<MemberClusterOptions, "isEncrypted"
   readonly spare?: number;
 }
 
-/** Members that demand certificates from clients and peers, and their operator. etcd takes the same command lines. */
+/**
+ * Members that demand certificates from clients and peers, and their operator. etcd takes the same command
+ * lines.
+ */
 export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   readonly operator: Operator;
 

@@ -18,7 +18,9 @@ while True:
     print(struct.unpack("iii", credentials[0][2])[0], text.decode(), flush=True)
 `;
 
-/** Stands in for systemd: it receives the notifications that services send to NOTIFY_SOCKET. It needs Python. */
+/**
+ * Stands in for systemd: it receives the notifications that services send to NOTIFY_SOCKET. It needs Python.
+ */
 export class ServiceManager implements AsyncDisposable {
   static readonly isPossible = process.platform === "linux" && findProgram("python3") !== undefined;
 

@@ -1,6 +1,8 @@
 import { QuorateCluster } from "./quorate-cluster";
 
-// The start of a cluster takes some six seconds of CPU time, which is more than many tests need. So tests that harm no cluster are in files named `*.shared.ts`, and one spec imports them. Jest loads this module afresh for each spec, so each spec has one cluster.
+// The start of a cluster takes some six seconds of CPU time, which is more than many tests need. So tests
+// that harm no cluster are in files named `*.shared.ts`, and one spec imports them. Jest loads this module
+// afresh for each spec, so each spec has one cluster.
 
 let started: Promise<{ readonly cluster: QuorateCluster; readonly pids: readonly unknown[] }> | undefined;
 

@@ -11,15 +11,17 @@ export interface LinkShape {
 /** "forth" is the direction away from the side that has connected. */
 export type LinkDirection = "forth" | "back";
 
-/** The maximum amount of delayed data in each direction of a connection. Beyond it, the link stops reading. */
+/**
+ * The maximum amount of delayed data in each direction of a connection. Beyond it, the link stops reading.
+ */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** A client identifies itself within this many bytes. */
 const HANDSHAKE_BYTES = 4096;
 const OPEN: LinkShape = {};
 
 /**
- * A port that forwards to another port of this machine. The link can be cut, delayed, throttled, blocked in one
- * direction, or made half-open.
+ * A port that forwards to another port of this machine. The link can be cut, delayed, throttled, blocked in
+ * one direction, or made half-open.
  */
 export class TcpLink implements AsyncDisposable {
   readonly #connections = new Set<Connection>();
@@ -66,20 +68,29 @@ export class TcpLink implements AsyncDisposable {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** Closes the connections that come from certain ports, also new ones. A new connection waits until `isFrom` has answered. */
+  /**
+   * Closes the connections that come from certain ports, also new ones. A new connection waits until `isFrom`
+   * has answered.
+   */
   async cutPorts(isFrom: (port: number) => Promise<boolean>): Promise<void> {
     this.#isRefusedPort = isFrom;
     for (const connection of [...this.#connections])
       if (await isFrom(connection.clientPort)) connection.destroy();
   }
 
-  /** Closes the connections whose first bytes match `handshake`, also new ones. This cuts off one of several clients that connect here. */
+  /**
+   * Closes the connections whose first bytes match `handshake`, also new ones. This cuts off one of several
+   * clients that connect here.
+   */
   cutFrom(handshake: RegExp): void {
     this.#refusedHandshake = handshake;
     for (const connection of this.#connections) this.#closeIfRefused(connection);
   }
 
-  /** Closes all connections only on the accepting side. The connecting side doesn't notice. New connections work. */
+  /**
+   * Closes all connections only on the accepting side. The connecting side doesn't notice. New connections
+   * work.
+   */
   halfOpen(): void {
     for (const connection of this.#connections) connection.abandonClient();
   }

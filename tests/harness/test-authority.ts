@@ -3,7 +3,10 @@ import { issueCertificate, type CertificatePair, type CertificateRequest } from 
 
 const DAY_MS = 86_400_000;
 
-/** A CA that signs certificates for a test. They are valid for servers and clients, and for a day, unless asked otherwise. */
+/**
+ * A CA that signs certificates for a test. They are valid for servers and clients, and for a day, unless
+ * asked otherwise.
+ */
 export class TestAuthority {
   readonly pair: CertificatePair;
 

@@ -1,6 +1,9 @@
 import type { TestServices } from "@quorate/testcontainers/local";
 
-/** Defines the tests that separate services must pass, in containers and as processes. They need three members and the backup agent. */
+/**
+ * Defines the tests that separate services must pass, in containers and as processes. They need three members
+ * and the backup agent.
+ */
 export function checkTestServices(started: () => TestServices): void {
   const request = (member: string, path: string, init?: RequestInit): Promise<Response> =>
     fetch(`${started().getClientEndpoints()[started().getMembers().indexOf(member)]}${path}`, init);

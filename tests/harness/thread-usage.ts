@@ -11,7 +11,9 @@ export interface ThreadUsage {
 
 const UNUSED: ThreadUsage = { cpuMs: 0, waitMs: 0, wakeUps: 0 };
 
-/** The CPU usage of each thread of some processes, by thread id and name. Empty on other systems than Linux. */
+/**
+ * The CPU usage of each thread of some processes, by thread id and name. Empty on other systems than Linux.
+ */
 export function threadUsage(pids: readonly number[]): ReadonlyMap<string, ThreadUsage> {
   const usage = new Map<string, ThreadUsage>();
   for (const pid of pids) {
@@ -31,7 +33,10 @@ export function threadUsage(pids: readonly number[]): ReadonlyMap<string, Thread
   return usage;
 }
 
-/** The slowdown of the busiest thread since `before`: its CPU time plus its time waiting for a core, divided by its CPU time. It is 1 if that is unknown. */
+/**
+ * The slowdown of the busiest thread since `before`: its CPU time plus its time waiting for a core, divided
+ * by its CPU time. It is 1 if that is unknown.
+ */
 export function slowdownSince(
   before: ReadonlyMap<string, ThreadUsage>,
   now: ReadonlyMap<string, ThreadUsage>,

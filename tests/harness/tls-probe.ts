@@ -12,12 +12,15 @@ const HELLO: Readonly<Record<Protocol, string>> = {
 };
 /** The first three bytes of a TLS handshake. */
 const HALF_HELLO = Buffer.from([0x16, 0x03, 0x01]);
-/** A listener refuses by closing. The wait is long, so that a slow response on a busy machine is not taken for a refusal. */
+/**
+ * A listener refuses by closing. The wait is long, so that a slow response on a busy machine is not taken for
+ * a refusal.
+ */
 const RESPONSE_TIMEOUT_MS = 10_000;
 
 /**
- * Connects as a client with this certificate. A server of TLS 1.3 refuses a client only after the client's handshake, so
- * only a response counts.
+ * Connects as a client with this certificate. A server of TLS 1.3 refuses a client only after the client's
+ * handshake, so only a response counts.
  *
  * @returns The server's certificate in PEM, or `undefined` if this client gets no response.
  */
@@ -77,7 +80,10 @@ export async function measureHandshakeTimeout(
   return performance.now() - startedAt;
 }
 
-/** Opens a TCP connection that is ready for a TLS handshake. In NATS, the broker first sends its INFO to a client. */
+/**
+ * Opens a TCP connection that is ready for a TLS handshake. In NATS, the broker first sends its INFO to a
+ * client.
+ */
 function connectTcp(port: number, protocol: Protocol): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connectPlain({ host: "127.0.0.1", port }).once("error", reject);

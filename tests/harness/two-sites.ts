@@ -36,7 +36,10 @@ export function untilLeaderMissed(operator: Operator, member: string): Promise<s
   );
 }
 
-/** Bootstraps the site `west`, and adds the other members as standbys in the `east`. None of them runs with --auto-heal. */
+/**
+ * Bootstraps the site `west`, and adds the other members as standbys in the `east`. None of them runs with
+ * --auto-heal.
+ */
 export async function startTwoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
   const { members, operator } = cluster;
   for (const { name, flags, environment } of members.plans)

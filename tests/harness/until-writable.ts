@@ -1,7 +1,11 @@
 import { EtcdClient, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
 
-/** Waits until a gateway at `host:port` acknowledges a write. @returns The milliseconds that this took. */
+/**
+ * Waits until a gateway at `host:port` acknowledges a write.
+ *
+ * @returns The milliseconds that this took.
+ */
 export async function untilWritable(
   address: string,
   withinMs: number,

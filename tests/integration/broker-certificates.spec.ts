@@ -9,8 +9,8 @@ import { TestAuthority, writePair } from "../harness/test-authority";
 import { temporaryDirectory } from "../harness/temporary-directory";
 
 /**
- * A broker and its client trust exactly one certificate of each other. Both are replaced while the broker is down, and the client's key
- * comes after its certificate, as a renewal may do it.
+ * A broker and its client trust exactly one certificate of each other. Both are replaced while the broker is
+ * down, and the client's key comes after its certificate, as a renewal may do it.
  */
 it("a service connects again with renewed certificates and a renewed CA", async () => {
   await using directory = await temporaryDirectory("certificates");

@@ -44,8 +44,9 @@ const WIDE = [
   ],
 ];
 
-// Goal: the generated broker configuration allows every user what it needs and nothing else. Method: users of all roles
-// try to publish and subscribe, also in queue groups, to samples of all kinds of subjects on a real broker.
+// Goal: the generated broker configuration allows every user what it needs and nothing else. Method: users of
+// all roles try to publish and subscribe, also in queue groups, to samples of all kinds of subjects on a real
+// broker.
 describe("a broker with the users of quorate broker-config", () => {
   let directory: TemporaryDirectory;
   let server: NatsServer;

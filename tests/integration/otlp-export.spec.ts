@@ -11,7 +11,10 @@ import { temporaryDirectory } from "../harness/temporary-directory";
 
 const TRACE = { traceId: "a".repeat(32), spanId: "b".repeat(16) };
 
-/** Runs `script` in a process that exports its log. `until` waits for a condition, and `dropped` counts the lost records. */
+/**
+ * Runs `script` in a process that exports its log. `until` waits for a condition, and `dropped` counts the
+ * lost records.
+ */
 function logging(
   collector: TraceCollector,
   script: string,

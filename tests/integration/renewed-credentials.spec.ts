@@ -48,7 +48,11 @@ async function start(
   transport.subscribe("echo", ({ reply, payload }) => void transport.publish(reply!, payload));
 }
 
-/** Waits until a request gets its response. @returns The token of the inbox. */
+/**
+ * Waits until a request gets its response.
+ *
+ * @returns The token of the inbox.
+ */
 async function respondedAt(): Promise<string | undefined> {
   await eventually("an answer", WAIT, async () => {
     const { kind } = await new Promise<RequestResult>((resolve) =>

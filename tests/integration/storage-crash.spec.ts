@@ -9,7 +9,11 @@ import { join, resolve } from "node:path";
 const node = resolve(__dirname, "../../node_modules/.bin/node");
 const writer = join(__dirname, "storage-log-writer.cjs");
 
-/** Runs the writer until it has acknowledged `appends` appends, then kills it. @returns Its last acknowledgement. */
+/**
+ * Runs the writer until it has acknowledged `appends` appends, then kills it.
+ *
+ * @returns Its last acknowledgement.
+ */
 function killAfter(
   appends: number,
   directory: string,

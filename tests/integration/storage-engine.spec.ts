@@ -16,9 +16,10 @@ function enginesOf(pid: number): string[] {
   return [...new Set(paths.map((path) => basename(path)))];
 }
 
-// Goal: `npm run test:portable` really tests the portable RocksDB, and other runs compile nothing where the prebuilt one runs. A variable
-// of glibc makes the choice, and a process that doesn't inherit it would take the prebuilt one unnoticed. Method: Linux lists the files
-// that a process has loaded. The tests of power loss and of chaos start their members in different ways, so both are checked.
+// Goal: `npm run test:portable` really tests the portable RocksDB, and other runs compile nothing where the
+// prebuilt one runs. A variable of glibc makes the choice, and a process that doesn't inherit it would take
+// the prebuilt one unnoticed. Method: Linux lists the files that a process has loaded. The tests of power
+// loss and of chaos start their members in different ways, so both are checked.
 describeWithPreloading(`the ${isPortable ? "portable" : "prebuilt"} RocksDB`, () => {
   it("is loaded by the specs", () => {
     loadEngine();

@@ -1,6 +1,7 @@
 "use strict";
-// Appends to the log in the directory given, until it is killed. After each append it prints "<term> <last index>":
-// from then on that entry may never be lost. Every eighth append replaces the last entry under a new term.
+// Appends to the log in the directory given, until it is killed. After each append it prints "<term> <last
+// index>": from then on that entry may never be lost. Every eighth append replaces the last entry under a new
+// term.
 const { writeSync } = require("node:fs");
 const { RocksLogStorage } = require("@quorate/storage-rocksdb");
 

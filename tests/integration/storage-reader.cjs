@@ -1,7 +1,7 @@
 "use strict";
-// One thread writes to a database while another one reads it without pause. After a while the database is closed in the
-// given way: "reopen", "owner-dies" or "process-ends". The process must exit with code 7 and must not crash in native
-// code.
+// One thread writes to a database while another one reads it without pause. After a while the database is
+// closed in the given way: "reopen", "owner-dies" or "process-ends". The process must exit with code 7 and
+// must not crash in native code.
 const { isMainThread, parentPort, Worker, workerData } = require("node:worker_threads");
 const { DatabaseReadLock, RocksKeyValueStore, SharedStoreReader } = require("@quorate/storage-rocksdb");
 

@@ -146,7 +146,8 @@ describe("the transport on NATS", () => {
       const lost = reach(transport, "disconnected");
       const back = reach(transport, "connected");
       for (const server of both) server.pause(); // the transport uses one of them, chosen at random
-      // More than the system's buffers hold. The NATS library would wait for these writes before it closes the socket.
+      // More than the system's buffers hold. The NATS library would wait for these writes before it closes
+      // the socket.
       for (let at = 0; at < 128; at += 1) transport.publish("frozen", new Uint8Array(MEGABYTE / 4));
       await lost;
       const notice = notices.find(({ kind }) => kind === "stale-connection");

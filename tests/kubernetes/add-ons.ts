@@ -13,7 +13,10 @@ interface EndpointSlice {
   readonly endpoints: readonly { readonly hostname?: string; readonly addresses: readonly string[] }[] | null;
 }
 
-/** Runs kube-proxy on each machine, without its changes to the kernel's settings. The tests reach Services through the first one. */
+/**
+ * Runs kube-proxy on each machine, without its changes to the kernel's settings. The tests reach Services
+ * through the first one.
+ */
 export async function startProxies({ machines, first }: Kubernetes): Promise<void> {
   for (const machine of machines)
     await machine.shell(`setsid --fork kube-proxy --kubeconfig "$KUBECONFIG" --masquerade-all --oom-score-adj 0 \\
@@ -58,7 +61,10 @@ async function hostsOf(cluster: Kubernetes): Promise<string> {
   return lines.join("");
 }
 
-/** Offers a directory as a volume that every machine can mount, like a disk in a cloud. Unlike a hostPath, it honours fsGroup. */
+/**
+ * Offers a directory as a volume that every machine can mount, like a disk in a cloud. Unlike a hostPath, it
+ * honours fsGroup.
+ */
 export function volume(name: string, path: string, accessMode: string): object {
   mkdirSync(path, { recursive: true });
   const anyNode = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };

@@ -13,7 +13,10 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   let backup: string;
   let giveUpWritesSinceBackup: () => Promise<void>;
 
-  /** Each pod must have left before it is gone. Otherwise the majority would count a member that never answers again. */
+  /**
+   * Each pod must have left before it is gone. Otherwise the majority would count a member that never answers
+   * again.
+   */
   async function expectLeaving(count: number): Promise<void> {
     await until("the end of the other pods", async () => {
       return (await release.pods("member")).every(({ metadata }) => Number(metadata.name.at(-1)) < count);

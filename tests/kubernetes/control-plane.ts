@@ -69,7 +69,11 @@ export async function backUp({ first }: Kubernetes): Promise<void> {
   expect(Number(keys)).toBeGreaterThan(100);
 }
 
-/** Runs what the manual's line for cron runs. @returns The path of the snapshot. */
+/**
+ * Runs what the manual's line for cron runs.
+ *
+ * @returns The path of the snapshot.
+ */
 export async function backUpAsScheduled({ first }: Kubernetes): Promise<string> {
   const command = KUBEADM_MANUAL.quote("quorate-kubeadm backup", {
     "/mnt/backups 48": "/var/backups 1",

@@ -45,7 +45,10 @@ export function isReady({ metadata, status: { conditions = [] } }: Pod): boolean
   );
 }
 
-/** Machines on one bridge, of which kubeadm makes a cluster. `kubectl` and `helm` then reach it from every shell. */
+/**
+ * Machines on one bridge, of which kubeadm makes a cluster. `kubectl` and `helm` then reach it from every
+ * shell.
+ */
 export class Kubernetes implements AsyncDisposable {
   readonly machines: Machine[] = [];
   directory = "";
@@ -151,7 +154,10 @@ export class Kubernetes implements AsyncDisposable {
     await shell('kubectl -n kube-system patch configmap kubeadm-config -p "$(cat)"', patch);
   }
 
-  /** Upgrades all control planes to the version that they have. That replaces only the pods whose manifests change. */
+  /**
+   * Upgrades all control planes to the version that they have. That replaces only the pods whose manifests
+   * change.
+   */
   async upgrade(patches?: string, timeouts: object = {}): Promise<void> {
     const options = {
       imagePullPolicy: "Never",
@@ -209,7 +215,9 @@ export class Kubernetes implements AsyncDisposable {
     });
   }
 
-  /** A running Deployment shows that the API server, the controllers, the scheduler and the kubelets all work. */
+  /**
+   * A running Deployment shows that the API server, the controllers, the scheduler and the kubelets all work.
+   */
   async deploy(name: string): Promise<void> {
     await this.untilServing();
     await shell(`kubectl create deployment ${name} --image ${PAUSE_IMAGE} --replicas 2`);

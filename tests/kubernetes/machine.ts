@@ -6,7 +6,9 @@ import { dirname, join } from "node:path";
 import { CapturedOutput } from "../harness/child-process";
 import { shell, until } from "./shell";
 
-/** The address of the tests on the bridge between all machines. They are also the router and the name server. */
+/**
+ * The address of the tests on the bridge between all machines. They are also the router and the name server.
+ */
 export const ROUTER = "10.99.0.1";
 export const PAUSE_IMAGE = "docker.io/quorate/pause:nodes";
 
@@ -64,7 +66,10 @@ export class Machine {
     await until(`containerd on ${name}`, () => this.shell("ctr version"));
   }
 
-  /** The cable goes first, so that no peer hears of the end. Unlike a real power cut, this loses no unsynced writes. */
+  /**
+   * The cable goes first, so that no peer hears of the end. Unlike a real power cut, this loses no unsynced
+   * writes.
+   */
   async powerOff(): Promise<void> {
     if (this.#process === undefined) return;
     await shell(`ip link delete ${this.name}; ip netns delete ${this.name}`);

@@ -23,7 +23,10 @@ export class Release {
     readonly namespace: string,
   ) {}
 
-  /** Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one directory of backups. */
+  /**
+   * Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one
+   * directory of backups.
+   */
   async prepare(): Promise<void> {
     const { namespace } = this;
     const { directory } = this.scene.cluster;
@@ -116,7 +119,11 @@ export class Release {
       .sort((one, other) => one.name.localeCompare(other.name));
   }
 
-  /** Waits until the update is over, and `count` pods are the voters. No container may have restarted. @returns Their ids. */
+  /**
+   * Waits until the update is over, and `count` pods are the voters. No container may have restarted.
+   *
+   * @returns Their ids.
+   */
   async untilSettled(count: number): Promise<string[]> {
     await this.kubectl(`rollout status statefulset/${NAME} --timeout 8m`);
     const ids = await until(`${count} voters, and only ready pods`, async () => {

@@ -8,7 +8,10 @@ import { EtcdClient } from "../harness/etcd-client";
 import { Kubernetes } from "./kubernetes";
 import { report, shell, STEP_MS, until } from "./shell";
 
-/** Tests that build on each other in one cluster, while a client writes. After each step, the store must have every acknowledged write. */
+/**
+ * Tests that build on each other in one cluster, while a client writes. After each step, the store must have
+ * every acknowledged write.
+ */
 export class Scene {
   readonly cluster = new Kubernetes();
   /** Ends before the cluster. */
@@ -78,7 +81,11 @@ export class Scene {
     await until("acknowledged writes", () => acknowledged.length > before + 1);
   }
 
-  /** Stops the writer after a success, for example before a backup that will be restored. @returns Its longest gap. */
+  /**
+   * Stops the writer after a success, for example before a backup that will be restored.
+   *
+   * @returns Its longest gap.
+   */
   async stopWriting(): Promise<number> {
     await this.write();
     const load = this.#load!;

@@ -4,7 +4,12 @@ import { eventually } from "../harness/eventually";
 /** The longest time for one command or one wait. Several control planes may share two cores. */
 export const STEP_MS = 600_000;
 
-/** Runs lines of bash as an operator types them. @returns Their output. @throws {Error} One has failed. */
+/**
+ * Runs lines of bash as an operator types them.
+ *
+ * @returns Their output.
+ * @throws {Error} One has failed.
+ */
 export async function shell(lines: string, input = "", prefix: readonly string[] = []): Promise<string> {
   const [program, ...args] = [...prefix, "bash", "-eo", "pipefail", "-c", lines];
   const { exitCode, stdout, stderr } = await run(program, args, { timeoutMs: STEP_MS, input });

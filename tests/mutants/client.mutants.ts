@@ -5,7 +5,10 @@ const SEEDS = {
   suites: ["client-policy"],
   unsimulated: "only the seeds of client-policy.spec.ts run the client library",
 } as const;
-/** Few seeds have a write in flight at the right moment, so a change of the timing may hide these from the fixed ones. */
+/**
+ * Few seeds have a write in flight at the right moment, so a change of the timing may hide these from the
+ * fixed ones.
+ */
 const SPECS_OR_SEEDS = { ...SEEDS, suites: ["unit:client/broker-choice", "client-policy"] } as const;
 
 const OF_WRITE_ORDER = {

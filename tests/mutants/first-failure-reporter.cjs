@@ -1,6 +1,6 @@
 "use strict";
-// A jest reporter that writes the number of specs and the first failure to the file in the environment. (--json fails
-// on errors that contain a bigint.)
+// A jest reporter that writes the number of specs and the first failure to the file in the environment.
+// (--json fails on errors that contain a bigint.)
 const { writeFileSync } = require("node:fs");
 
 module.exports = class FirstFailureReporter {

@@ -5,7 +5,8 @@ import { fileURLToPath } from "node:url";
 import { transformSync } from "@swc/core";
 import { mutate, MUTATION_VARIABLE, type Mutation } from "./mutant";
 
-// Preloaded by `node --require`. Loads workspaces from their TypeScript sources, with the mutation in the environment.
+// Preloaded by `node --require`. Loads workspaces from their TypeScript sources, with the mutation in the
+// environment.
 
 // From tests/dist/mutants.
 const root = resolve(__dirname, "../../..");

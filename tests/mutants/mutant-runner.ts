@@ -23,7 +23,11 @@ const SEED_MS_MAX = 180_000;
 /** The specs of a suite are ended after this time. Jest's own deadline can't end a loop that never waits. */
 const SPECS_MS_MAX = 600_000;
 
-/** Runs `mutant` in one suite. @returns `undefined`: it survived. */
+/**
+ * Runs `mutant` in one suite.
+ *
+ * @returns `undefined`: it survived.
+ */
 export async function runMutant(
   mutant: Mutant,
   suite: Suite,
@@ -113,7 +117,11 @@ async function runAgainstSpecs(mutant: Mutant, suite: SpecSuite): Promise<Mutant
   }
 }
 
-/** A spec that starts `quorate` runs a bundle, which jest's transformer never sees. @returns The variable that names the mutated one. */
+/**
+ * A spec that starts `quorate` runs a bundle, which jest's transformer never sees.
+ *
+ * @returns The variable that names the mutated one.
+ */
 async function bundleCommands(mutant: Mutant, directory: string): Promise<NodeJS.ProcessEnv> {
   const script = resolve(ROOT, "tests/mutants/bundle-commands.mjs");
   await promisify(execFile)(process.execPath, [script, directory], { env: mutantEnvironment(mutant) });

@@ -4,7 +4,8 @@ import { join } from "node:path";
 /**
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs:
  *
- * - of the Raft core: transcripts, the rules of the paper, random clusters of cores, and model checking ("search");
+ * - of the Raft core: transcripts, the rules of the paper, random clusters of cores, and model checking
+ *   ("search");
  * - on simulated time: scenarios ("scenes"), healing, the lifecycle ("lives"), recovery, clients and backups;
  * - rollbacks under a real Kubernetes;
  * - of one project ("unit:PROJECT"). A path after a slash selects some of its files.
@@ -25,7 +26,10 @@ export type SpecSuite =
   | "kubernetes-undo"
   | `unit:${string}`;
 
-/** A deliberate bug for mutation testing, described as a text replacement. Production code knows nothing of it. */
+/**
+ * A deliberate bug for mutation testing, described as a text replacement. Production code knows nothing of
+ * it.
+ */
 export interface Mutant {
   /** Unique, in kebab-case. */
   readonly name: string;
@@ -37,8 +41,8 @@ export interface Mutant {
   readonly find: string;
   readonly replace: string;
   /**
-   * The checks that must catch it. "simulation" must do so with one of its first 2,000 seeds. Of specs one is enough,
-   * and they run only if the simulation is left out or has failed to catch it.
+   * The checks that must catch it. "simulation" must do so with one of its first 2,000 seeds. Of specs one is
+   * enough, and they run only if the simulation is left out or has failed to catch it.
    */
   readonly suites: readonly Suite[];
   /** Set if only the seeds with a witness can catch it. */
@@ -58,7 +62,10 @@ export class MutantError extends Error {
   override readonly name = "MutantError";
 }
 
-/** @returns The changed text of the mutant's file. @throws {MutantError} `find` doesn't occur exactly once. */
+/**
+ * @returns The changed text of the mutant's file.
+ * @throws {MutantError} `find` doesn't occur exactly once.
+ */
 export function mutatedSource(root: string, mutation: Mutation): string {
   return mutate(readFileSync(join(root, mutation.file), "utf8"), mutation);
 }

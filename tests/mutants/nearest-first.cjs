@@ -14,7 +14,10 @@ function nearness(path) {
   return length;
 }
 
-/** The first failure ends the run of a mutant. So the specs beside the mutated file come first, and the smaller of two that are equally near. */
+/**
+ * The first failure ends the run of a mutant. So the specs beside the mutated file come first, and the
+ * smaller of two that are equally near.
+ */
 module.exports = class NearestFirst extends Sequencer {
   sort(tests) {
     const bytes = ({ path }) => statSync(path).size;

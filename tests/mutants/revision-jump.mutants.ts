@@ -3,7 +3,9 @@ import type { Mutant } from "./mutant";
 const unsimulated =
   "no simulated operator restores, takes over or forces a cluster in the general simulation";
 
-/** Planted bugs in the jump of the revision, and in the refusal of a database that a takeover has left behind. */
+/**
+ * Planted bugs in the jump of the revision, and in the refusal of a database that a takeover has left behind.
+ */
 export const REVISION_JUMP_MUTANTS: readonly Mutant[] = [
   {
     name: "second-jump-passes-the-clock",

@@ -3,7 +3,8 @@ import type { Schedule } from "../simulation/schedule";
 import { LAST_SEED_WITHOUT_WITNESS } from "../simulation/seed-options";
 import { Simulation } from "../simulation/simulation";
 
-// Searches for a seed that catches a mutant: `run-seeds usual|witness COUNT`, loaded with load-source. Reports to its parent process each seed that it starts, and the first failure.
+// Searches for a seed that catches a mutant: `run-seeds usual|witness COUNT`, loaded with load-source.
+// Reports to its parent process each seed that it starts, and the first failure.
 
 export type SeedReport =
   | { readonly kind: "begun"; readonly seed: string }
@@ -36,7 +37,10 @@ function reportCaught(error: unknown): void {
 
 process.on("uncaughtException", reportCaught); // also rejected promises
 
-/** Runs some seeds, then the schedules in `simulation/regressions`, which combine rare events, then all other seeds. */
+/**
+ * Runs some seeds, then the schedules in `simulation/regressions`, which combine rare events, then all other
+ * seeds.
+ */
 function* seedRuns(first: number, count: number): Generator<SeedRun> {
   for (let offset = 0; offset < count; offset += 1) {
     if (offset === SEEDS_BEFORE_REGRESSIONS) yield* regressions().filter(({ seed }) => seed >= first);

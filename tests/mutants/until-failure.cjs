@@ -1,7 +1,10 @@
 "use strict";
 const FastGlobals = require("../fast-globals.cjs");
 
-/** The first failure catches a mutant, so the rest of its spec is skipped. Jest's `--bail` only leaves out further specs. */
+/**
+ * The first failure catches a mutant, so the rest of its spec is skipped. Jest's `--bail` only leaves out
+ * further specs.
+ */
 module.exports = class UntilFailure extends FastGlobals {
   #hasFailed = false;
 

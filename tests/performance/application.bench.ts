@@ -83,7 +83,11 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
   return { ...sample, [LONE]: median(lone) };
 }
 
-/** Each process has a queue of its own, so that one pause gives several samples. @returns Their median. */
+/**
+ * Each process has a queue of its own, so that one pause gives several samples.
+ *
+ * @returns Their median.
+ */
 async function loneAfterPauseMs(
   { address }: Servers,
   all: readonly Remote[],

@@ -19,8 +19,9 @@ export interface AgentPlan {
 }
 
 /**
- * Shows a program a container's memory limit, in the files of both versions of control groups. Node and Quorate size their memory by
- * them. The files are in a private mount namespace, and the kernel enforces nothing. So a peak above the limit is measured, and kills nobody.
+ * Shows a program a container's memory limit, in the files of both versions of control groups. Node and
+ * Quorate size their memory by them. The files are in a private mount namespace, and the kernel enforces
+ * nothing. So a peak above the limit is measured, and kills nobody.
  */
 const WITH_LIMIT = `set -e
 mount -t tmpfs tmpfs /sys/fs/cgroup
@@ -76,7 +77,10 @@ export function targetAt(endpoint: string): string {
   return `s3://backups/bench?endpoint=${endpoint}&region=us-east-1`;
 }
 
-/** The longest time from the acknowledgement of one of these writes until a piece with it was stored, or else until `endedAt`. */
+/**
+ * The longest time from the acknowledgement of one of these writes until a piece with it was stored, or else
+ * until `endedAt`.
+ */
 export function worstRpoSeconds(
   writes: readonly AcknowledgedWrite[],
   proxy: BucketProxy,

@@ -1,4 +1,6 @@
-/** Measures the memory of an agent's start and of a restore, in targets with some days of continuous backup. */
+/**
+ * Measures the memory of an agent's start and of a restore, in targets with some days of continuous backup.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { backupId, BackupRepository, listClusterNames, openBlobStore, type Manifest } from "@quorate/backup";
@@ -17,7 +19,10 @@ const DAYS = [1, 30, 60];
 const HOUR_SECONDS = 3600;
 const PRINT_PEAK = `data:text/javascript,process.on("exit", () => console.log("peak", process.resourceUsage().maxRSS))`;
 
-/** Stores the merged pieces of an hour, without data. They are of a cluster that has ended before the real one began. */
+/**
+ * Stores the merged pieces of an hour, without data. They are of a cluster that has ended before the real one
+ * began.
+ */
 async function addHour(repository: BackupRepository, real: Manifest, hour: number): Promise<void> {
   const since = 1 + hour * HOUR_SECONDS;
   const begin = real.createdAt - (DAYS.at(-1)! + 1) * 24 * HOUR_SECONDS * 1000;

@@ -18,7 +18,10 @@ a compaction and during the snapshot for a new member. It needs 2.3 times the si
 
 const VALUE_BYTES = 15_000;
 const FILL_STEPS = 10;
-/** Each writer pauses after its put, like a controller. At full speed they would fill the disk during the snapshot. */
+/**
+ * Each writer pauses after its put, like a controller. At full speed they would fill the disk during the
+ * snapshot.
+ */
 const WRITERS = { count: 4, pauseMs: 20 };
 const UNDISTURBED_MS = 20_000;
 const STEP_MS_MAX = 3_600_000;

@@ -42,7 +42,9 @@ export class BucketProxy implements AsyncDisposable {
     return new Promise((began) => (this.#hang = { matches, began }));
   }
 
-  /** When the first manifest of an incremental backup was stored that has this revision; `undefined`: not yet. */
+  /**
+   * When the first manifest of an incremental backup was stored that has this revision; `undefined`: not yet.
+   */
   storedAt(revision: number): number | undefined {
     return this.requests.find(
       ({ method, object, succeededAt }) =>

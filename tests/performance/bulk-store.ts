@@ -20,7 +20,9 @@ export interface BulkStoreOptions {
   readonly memoryLimit: string | undefined;
 }
 
-/** The cost of one operation. `peakMib` is that of the largest process that took part; only Quorate has it. */
+/**
+ * The cost of one operation. `peakMib` is that of the largest process that took part; only Quorate has it.
+ */
 export interface Cost {
   readonly seconds: number;
   readonly peakMib: number | undefined;

@@ -18,7 +18,10 @@ const usage = `Writes the traffic of a Kubernetes into a member, without compact
 const NAMESPACES = 100;
 const WANTED = "team-7";
 const WRITES_AT_ONCE = 200;
-/** The objects that seldom change, for each node. They lie between the busy resources, so no read of a namespace finds an empty range. */
+/**
+ * The objects that seldom change, for each node. They lie between the busy resources, so no read of a
+ * namespace finds an empty range.
+ */
 const QUIET_OBJECTS = { configmaps: 5, limitranges: 1, networkpolicies: 5, replicasets: 10 };
 /** The sizes and rates are those of `ClusterTraffic`, whose values aren't objects that could be compared. */
 const BYTES = { lease: 500, pod: 8000, event: 700, quiet: 2000 };

@@ -34,8 +34,9 @@ export interface TrafficTimes {
 type ApiServer = Readonly<Record<Resource | "others", GrpcConnection>>;
 
 /**
- * What the API servers of a Kubernetes send to their store, one API server for each member. For each 100 nodes and second: 10 renewals
- * of node leases, 2 updates and 2 reads of pods, and 1 event. Calls start on time, whether or not earlier ones were answered.
+ * What the API servers of a Kubernetes send to their store, one API server for each member. For each 100
+ * nodes and second: 10 renewals of node leases, 2 updates and 2 reads of pods, and 1 event. Calls start on
+ * time, whether or not earlier ones were answered.
  */
 export class ClusterTraffic implements Disposable {
   readonly #servers: readonly ApiServer[];
@@ -84,7 +85,8 @@ export class ClusterTraffic implements Disposable {
     this.#compactTo = this.#revision;
     const grant = LeaseGrantRequest.encode({ TTL: 365 * 86_400, ID: EVENT_LEASE }).finish();
     await this.#server(0).others.call("/etcdserverpb.Lease/LeaseGrant", grant, () => undefined);
-    // An API server begins its watches one after the other, so their timers don't all fire at the same moment.
+    // An API server begins its watches one after the other, so their timers don't all fire at the same
+    // moment.
     for (let at = 0; at < RESOURCES; at += 1) {
       const busy = (["leases", "pods"] as const)[at];
       await Promise.all(
@@ -125,7 +127,10 @@ export class ClusterTraffic implements Disposable {
     for (const server of this.#servers) for (const connection of Object.values(server)) connection.close();
   }
 
-  /** Writes as Kubernetes does: only if the key is unchanged. The value begins with the time, from which a watcher tells its delay. */
+  /**
+   * Writes as Kubernetes does: only if the key is unchanged. The value begins with the time, from which a
+   * watcher tells its delay.
+   */
   async #write(number: number, resource: Resource, name: string): Promise<void> {
     const path = `/registry/${resource}/${name}`;
     const key = Buffer.from(path);
@@ -140,7 +145,8 @@ export class ClusterTraffic implements Disposable {
     }).finish();
     const revision = await this.#server(number)[resource].call("/etcdserverpb.KV/Txn", request, (bytes) => {
       const { succeeded, header, responses } = TxnResponse.decode(bytes);
-      // A write that has timed out may have taken effect. Without its revision, all later writes of the key would fail.
+      // A write that has timed out may have taken effect. Without its revision, all later writes of the key
+      // would fail.
       if (!succeeded)
         this.#revisions.set(path, Number(responses[0]?.responseRange?.kvs?.[0]?.modRevision ?? 0));
       return succeeded ? Number(header?.revision) : undefined;

@@ -31,7 +31,10 @@ const FILL_KEYS = 64;
 const ROUND_SECONDS = 10;
 /** The changes of half an hour are written in a few minutes. */
 const FAST = 5;
-/** For the measurement of memory. With the traffic's shorter default, a busy machine could compact what no piece has yet. */
+/**
+ * For the measurement of memory. With the traffic's shorter default, a busy machine could compact what no
+ * piece has yet.
+ */
 const KUBERNETES_COMPACTION_MS = 300_000;
 const LONG = { withinMs: 3_600_000, everyMs: 1000 };
 
@@ -60,7 +63,10 @@ class Bench {
     return totalSize(chainTo(await this.backups(), "newest").chain.slice(1));
   }
 
-  /** The traffic is fast from the start. The peak is likely when pieces, a large merge and a verification meet. */
+  /**
+   * The traffic is fast from the start. The peak is likely when pieces, a large merge and a verification
+   * meet.
+   */
   async measureMemory(changedBytes: number, proxy: BucketProxy): Promise<void> {
     const { agent, traffic } = this;
     const peakUntil = async (what: string, isDone: () => Promise<boolean> | boolean): Promise<void> => {
@@ -87,7 +93,10 @@ class Bench {
     this.note("largest merged backup", mb(Math.max(...changes.map(({ rowBytes }) => rowBytes))));
   }
 
-  /** The agent is paused and not stopped, so that it never has to begin anew. It catches up before the next round with it. */
+  /**
+   * The agent is paused and not stopped, so that it never has to begin anew. It catches up before the next
+   * round with it.
+   */
   async measureCost(rounds: number): Promise<void> {
     const samples = { with: [] as Cost[], without: [] as Cost[] };
     for (let round = 0; round < rounds; round += 1) {
@@ -131,7 +140,10 @@ class Bench {
     return { agent, members, p99: percentile(Float64Array.from(writes).sort(), 0.99) };
   }
 
-  /** Sends the traffic with a writer beside it, and kills everything. A single kill could be lucky, so the proxy's times tell the worst case too. */
+  /**
+   * Sends the traffic with a writer beside it, and kills everything. A single kill could be lucky, so the
+   * proxy's times tell the worst case too.
+   */
   async measureLoss(seconds: number, proxy: BucketProxy): Promise<void> {
     await using load = this.#probe();
     await this.traffic.run(seconds);

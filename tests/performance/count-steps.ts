@@ -1,4 +1,5 @@
-// Preloaded into a member by steps.spec.ts. Each thread appends a line for each step to a file of the process.
+// Preloaded into a member by steps.spec.ts. Each thread appends a line for each step to a file of the
+// process.
 import { openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
@@ -11,7 +12,10 @@ const valueBytes = Number(process.env["STEPS_VALUE_BYTES"]);
 
 type Call = (...parameters: unknown[]) => unknown;
 
-/** True while the main thread does what a timer has begun. The number of such steps grows with the time that a call takes. */
+/**
+ * True while the main thread does what a timer has begun. The number of such steps grows with the time that a
+ * call takes.
+ */
 let isTimed = false;
 
 function countCalls(owner: object, name: string, step: string, counts = () => true): void {

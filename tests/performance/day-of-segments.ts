@@ -34,7 +34,10 @@ const FILLED_AT_ONCE = 100;
 /** A prime, so that successive updates go to keys that are far apart. */
 const KEY_STEP = 7919;
 
-/** Holds the pieces that are not in the store, and merges them from memory. A day of requests would take an hour. */
+/**
+ * Holds the pieces that are not in the store, and merges them from memory. A day of requests would take an
+ * hour.
+ */
 class PiecesInMemory extends BackupRepository {
   readonly held = new Map<string, { readonly manifest: Manifest; readonly chunks: readonly Uint8Array[] }>();
 

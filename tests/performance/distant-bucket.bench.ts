@@ -77,7 +77,10 @@ async function main(): Promise<void> {
   console.log(textTable(["what", "figure"], rows, ["what"]));
 }
 
-/** The requests for each piece. A merged backup is none: it has the revision of its last piece, and comes later. */
+/**
+ * The requests for each piece. A merged backup is none: it has the revision of its last piece, and comes
+ * later.
+ */
 function piecesSince(from: number, { requests }: BucketProxy): BucketRequest[][] {
   const byId = Map.groupBy(
     requests.filter(({ object }) => object?.id.includes("-incr-")),
@@ -92,8 +95,8 @@ function isRemoved(piece: readonly BucketRequest[]): boolean {
 }
 
 /**
- * The newest pieces are not yet merged and removed, so a plain count would be too low. Each piece is therefore given the requests of
- * those that are gone. All other requests count as they came.
+ * The newest pieces are not yet merged and removed, so a plain count would be too low. Each piece is
+ * therefore given the requests of those that are gone. All other requests count as they came.
  */
 function requestRows(from: number, proxy: BucketProxy): Row[] {
   const perDay = DAY_MS / (performance.now() - from);

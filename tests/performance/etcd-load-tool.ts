@@ -9,7 +9,10 @@ interface ToolScenario {
   readonly name: string;
   readonly command: readonly string[];
   readonly callers: number;
-  /** The calls of one measurement. The tool has no time limit, so these take etcd one or two seconds on two cores. */
+  /**
+   * The calls of one measurement. The tool has no time limit, so these take etcd one or two seconds on two
+   * cores.
+   */
   readonly calls: number;
   readonly putsPerCall: number;
   readonly valueBytes: number;
@@ -56,7 +59,8 @@ const scenarios: readonly ToolScenario[] = [
 ];
 
 /**
- * The load of etcd's own tool. It spreads its connections over all members, and opens the first one to the leader.
+ * The load of etcd's own tool. It spreads its connections over all members, and opens the first one to the
+ * leader.
  *
  * @param program The path of `tools/benchmark` of etcd, once it is built.
  */

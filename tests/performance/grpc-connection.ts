@@ -38,10 +38,11 @@ interface Call {
 }
 
 /**
- * A minimal gRPC client for one connection. A complete one needs some hundred microseconds for a call, as much as the servers
- * that it measures, and would take half of a small machine.
+ * A minimal gRPC client for one connection. A complete one needs some hundred microseconds for a call, as
+ * much as the servers that it measures, and would take half of a small machine.
  *
- * Calls of one turn are written together. Headers and statuses aren't decoded: a call succeeds if it gets a message.
+ * Calls of one turn are written together. Headers and statuses aren't decoded: a call succeeds if it gets a
+ * message.
  */
 export class GrpcConnection {
   readonly #authority: string;
@@ -66,7 +67,8 @@ export class GrpcConnection {
 
   /**
    * @param address `host:port`.
-   * @param login The token of a user who has logged in, and the directory with the certificates. Default: no user and no TLS.
+   * @param login The token of a user who has logged in, and the directory with the certificates. Default: no
+   *   user and no TLS.
    */
   constructor(
     address: string,
@@ -98,7 +100,8 @@ export class GrpcConnection {
   }
 
   /**
-   * Makes a unary call, without a deadline. It rejects if the server sends no message or the connection is lost.
+   * Makes a unary call, without a deadline. It rejects if the server sends no message or the connection is
+   * lost.
    *
    * @param path Such as `/etcdserverpb.KV/Range`.
    * @param read Decodes the response, whose bytes are borrowed.
@@ -109,7 +112,8 @@ export class GrpcConnection {
   }
 
   /**
-   * Makes a call with a stream of responses, and resolves when the server has ended it, also with an error status.
+   * Makes a call with a stream of responses, and resolves when the server has ended it, also with an error
+   * status.
    *
    * @param onMessage Called with each response, which is borrowed.
    */
@@ -127,7 +131,8 @@ export class GrpcConnection {
    * Opens a bidirectional stream, which ends with the connection.
    *
    * @param onMessage Called with each message of the server, which is borrowed.
-   * @returns A function that sends a message. All messages together must fit into HTTP/2's initial window of 64 KiB.
+   * @returns A function that sends a message. All messages together must fit into HTTP/2's initial window of
+   *   64 KiB.
    */
   stream(path: string, onMessage: (message: Buffer) => void): (message: Uint8Array) => void {
     const stream = this.#nextStream;

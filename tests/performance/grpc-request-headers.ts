@@ -8,7 +8,8 @@ const CONTENT_TYPE = 31;
 const PREFIX_MAX = 15;
 
 /**
- * Encodes the headers of a gRPC request without the dynamic table, so that they are the same bytes for every call.
+ * Encodes the headers of a gRPC request without the dynamic table, so that they are the same bytes for every
+ * call.
  *
  * @param path Such as `/etcdserverpb.KV/Range`. Path, authority and token must be shorter than 127 bytes.
  * @param token That of a user who has logged in.

@@ -3,7 +3,10 @@ import { PREFIX_BYTES } from "./grpc-frames";
 /** Free buffers for long responses. Allocating one costs more than filling it. */
 export type SpareMemory = Buffer[];
 
-/** Reads the message of a unary response as soon as it is complete. Most messages come in one frame and aren't copied. */
+/**
+ * Reads the message of a unary response as soon as it is complete. Most messages come in one frame and aren't
+ * copied.
+ */
 export class GrpcResponse<T> {
   readonly #read: (message: Buffer) => T;
   readonly #spare: SpareMemory;
@@ -24,7 +27,10 @@ export class GrpcResponse<T> {
     return this.#result;
   }
 
-  /** @param payload The payload of a DATA frame. The first one must contain the whole prefix, as servers send it. */
+  /**
+   * @param payload The payload of a DATA frame. The first one must contain the whole prefix, as servers send
+   *   it.
+   */
   push(payload: Buffer): void {
     if (this.#memory === undefined) {
       if (payload.length < PREFIX_BYTES) return;

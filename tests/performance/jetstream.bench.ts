@@ -13,7 +13,10 @@ const usage = `Compares Quorate over NATS with JetStream's key-value store and e
 
 const KEYS = 1000;
 const MANY_CALLERS = 100;
-/** Before the measuring begins: the calls of each row for a new cluster, and the part of a measurement for a new connection. */
+/**
+ * Before the measuring begins: the calls of each row for a new cluster, and the part of a measurement for a
+ * new connection.
+ */
 const WARM_UP = { calls: 5000, connection: 0.2 };
 const OPERATIONS = ["put", "compare-and-set"] as const;
 
@@ -40,7 +43,8 @@ async function measureRunning(all: readonly Store[], rounds: number, seconds: nu
   await using cleanUp = new AsyncDisposableStack();
   const running: [Store, Members][] = [];
   for (const store of all) running.push([store, await store.start(cleanUp)]);
-  // V8 compiles a function after some thousand calls, and a batch is one call. Quorate comes last, so it doesn't rest before the rounds.
+  // V8 compiles a function after some thousand calls, and a batch is one call. Quorate comes last, so it
+  // doesn't rest before the rounds.
   for (const [, members] of running.toReversed()) {
     const [leader] = await members();
     for (const operation of OPERATIONS)
@@ -76,7 +80,10 @@ async function warmUp(at: Member, operation: Operation, callers: number): Promis
   for (let calls = 0; calls < WARM_UP.calls;) calls += await rate(at, operation, callers, 1);
 }
 
-/** A rare failure, as of a compare-and-set at JetStream, is printed and doesn't count towards the rate. More end the run. */
+/**
+ * A rare failure, as of a compare-and-set at JetStream, is printed and doesn't count towards the rate. More
+ * end the run.
+ */
 const FAILED_SHARE_MAX = 0.001;
 
 async function rate(at: Member, operation: Operation, callers: number, seconds: number): Promise<number> {

@@ -1,7 +1,10 @@
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import type { GrpcConnection } from "./grpc-connection";
 
-/** Renews many leases over one stream. A complete gRPC client would be slower than the server that it measures. */
+/**
+ * Renews many leases over one stream. A complete gRPC client would be slower than the server that it
+ * measures.
+ */
 export class KeepAliveStream {
   readonly #connect: () => GrpcConnection;
   /** The pending renewals of each lease. Servers answer them in order. */

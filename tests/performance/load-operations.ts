@@ -1,8 +1,8 @@
 import type { LoadTarget } from "./load-target";
 
 /**
- * The measured operations. All but "lease-keepalive" use the keys of a fill. "txn-puts" is a transaction of puts alone, and "list" a list
- * of Kubernetes objects.
+ * The measured operations. All but "lease-keepalive" use the keys of a fill. "txn-puts" is a transaction of
+ * puts alone, and "list" a list of Kubernetes objects.
  */
 export type Operation =
   | "put"

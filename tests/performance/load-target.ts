@@ -41,17 +41,33 @@ type Door =
 /** The measured calls. They reject if the call fails. A target lacks the methods that it doesn't support. */
 export interface LoadTarget extends AsyncDisposable {
   put(key: Buffer, value: Buffer): Promise<unknown>;
-  /** Puts a key that has this revision, or with 0 a new one. Rejects if it has another. @returns Its next revision. */
+  /**
+   * Puts a key that has this revision, or with 0 a new one. Rejects if it has another.
+   *
+   * @returns Its next revision.
+   */
   compareAndSet(key: Buffer, value: Buffer, revision: number): Promise<number>;
   /** Watches a key until the target is closed. Resolves once the watch is in place. `value` is borrowed. */
   watch(key: Buffer, onValue: (value: Uint8Array) => void): Promise<void>;
-  /** Reads one key, linearizably if the target can. @returns Whether the key exists. */
+  /**
+   * Reads one key, linearizably if the target can.
+   *
+   * @returns Whether the key exists.
+   */
   get(key: Buffer): Promise<boolean>;
   /** Reads one key from one member, without a quorum. */
   getSerializable?(key: Buffer): Promise<boolean>;
-  /** Reads a range linearizably. @returns The number of keys. */
+  /**
+   * Reads a range linearizably.
+   *
+   * @returns The number of keys.
+   */
   range?(from: Buffer, end: Buffer): Promise<number>;
-  /** Puts and reads keys in one transaction. @returns The number of keys found. */
+  /**
+   * Puts and reads keys in one transaction.
+   *
+   * @returns The number of keys found.
+   */
   txn?(puts: readonly Buffer[], value: Buffer, gets: readonly Buffer[]): Promise<number>;
   grantLease?(ttlSeconds: number): Promise<bigint>;
   /** Renews a lease. Rejects if it doesn't exist. */

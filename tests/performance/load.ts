@@ -38,7 +38,11 @@ export interface LoadResult {
 /** More seconds than any run takes. */
 const LEASE_SECONDS = 600;
 
-/** Loads the target and measures it from the caller's side. @throws The first failure, if no call succeeded. */
+/**
+ * Loads the target and measures it from the caller's side.
+ *
+ * @throws The first failure, if no call succeeded.
+ */
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   await using target = await openTarget(options.target);
   const load = new Load(options, target);
@@ -152,7 +156,10 @@ function randomBytes(prng: Prng, count: number): Buffer {
   return Buffer.from(words.buffer, 0, count);
 }
 
-/** Returns a quantile: the smallest value that at least `share` (0 to 1) of the values don't exceed. 0 without values. */
+/**
+ * Returns a quantile: the smallest value that at least `share` (0 to 1) of the values don't exceed. 0 without
+ * values.
+ */
 export function percentile(sorted: Float64Array, share: number): number {
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0;
 }

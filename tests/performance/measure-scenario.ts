@@ -74,8 +74,8 @@ export const ownGenerator: Suite = {
 };
 
 /**
- * Loads a target and measures what a call takes. Work that the target does right afterwards, such as merging files, counts as part
- * of the calls and doesn't slow the next measurement.
+ * Loads a target and measures what a call takes. Work that the target does right afterwards, such as merging
+ * files, counts as part of the calls and doesn't slow the next measurement.
  */
 export async function measureSettled(
   { pids }: StackedTarget,

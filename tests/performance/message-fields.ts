@@ -1,5 +1,5 @@
-// Looks into encoded messages, because decoding a range of a thousand keys would take longer than serving it. The messages may only
-// have numbers, bytes and messages as fields, with field numbers below 16.
+// Looks into encoded messages, because decoding a range of a thousand keys would take longer than serving it.
+// The messages may only have numbers, bytes and messages as fields, with field numbers below 16.
 const LENGTH_DELIMITED = 2;
 
 /**
@@ -24,7 +24,10 @@ export function countFields(
   return count;
 }
 
-/** Returns the last value of a field, or `undefined` if the message has none. Bytes are a view into the message. */
+/**
+ * Returns the last value of a field, or `undefined` if the message has none. Bytes are a view into the
+ * message.
+ */
 export function lastField(message: Buffer, number: number): Buffer | number | undefined {
   let last: { start: number; end: number } | number | undefined;
   for (const field = new FieldCursor(message, 0); field.end < message.length;) {

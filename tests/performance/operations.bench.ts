@@ -134,7 +134,10 @@ async function startStores(cleanUp: AsyncDisposableStack, options: Options): Pro
   return stores;
 }
 
-/** Writes the data set. The small calls after it let V8 compile their code, as in a member that has run for a while. */
+/**
+ * Writes the data set. The small calls after it let V8 compile their code, as in a member that has run for a
+ * while.
+ */
 async function fill(store: Store, { data }: Scale, warmUpCalls: number): Promise<void> {
   await using run = new Run(store);
   await run.connect(0);

@@ -4,8 +4,8 @@ import { median } from "./figures";
 export type Sample = Readonly<Record<string, number | undefined>>;
 
 /**
- * Returns the median of one figure, and that of its ratios to a rival measured in the same rounds. A ratio within a round doesn't depend
- * on the speed of the machine, which changes between rounds.
+ * Returns the median of one figure, and that of its ratios to a rival measured in the same rounds. A ratio
+ * within a round doesn't depend on the speed of the machine, which changes between rounds.
  *
  * @param samples One for each round.
  * @param rivals Those of the rival, in the same order.

@@ -3,7 +3,8 @@ import { parseArgs } from "node:util";
 
 import { SecuredMembers } from "../harness/secured-members";
 
-// The time from `quorate recover` to the first write, and to three voters, after two of three members were killed.
+// The time from `quorate recover` to the first write, and to three voters, after two of three members were
+// killed.
 //   --mebibytes N   size of all values (1024)
 //   --stopped       the survivor is killed too, and started after the command
 

@@ -33,7 +33,11 @@ export class SitesCluster implements AsyncDisposable {
     return new SitesCluster(store, network);
   }
 
-  /** Starts a voter at each of `sites`. @returns The first one, which leads. */
+  /**
+   * Starts a voter at each of `sites`.
+   *
+   * @returns The first one, which leads.
+   */
   async found(sites: readonly Site[], ...flags: string[]): Promise<SiteMember> {
     for (const site of sites) await this.place(site);
     for (const member of this.members) this.start(member, ...flags);

@@ -45,7 +45,8 @@ export async function lagAndSwitch(cluster: SitesCluster): Promise<Record<string
 
 /** The main site is cut off without a word. The times count from the start of the command. */
 export async function failover(cluster: SitesCluster): Promise<Record<string, number>> {
-  // A gigabyte for each standby would need 40 minutes on the link. So the voter stands beside them, and only calls itself main.
+  // A gigabyte for each standby would need 40 minutes on the link. So the voter stands beside them, and only
+  // calls itself main.
   const leader = await cluster.found(["far"], "--site", "main");
   const standbys = await addStandbys(cluster, 3);
   await cluster.fill(10_000, 100_000);

@@ -1,4 +1,5 @@
-// Measures Quorate beside etcd at two sites. It needs root. The arguments name the scenes to play. Default: all.
+// Measures Quorate beside etcd at two sites. It needs root. The arguments name the scenes to play. Default:
+// all.
 import { randomBytes } from "node:crypto";
 
 import { EtcdWatch } from "../harness/etcd-watch";

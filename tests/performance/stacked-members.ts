@@ -34,7 +34,10 @@ export interface Secrets {
   readonly credentialsFile: string;
 }
 
-/** Starts members whose clients and peers use TLS and need certificates, and whose NATS clients also need a secret. */
+/**
+ * Starts members whose clients and peers use TLS and need certificates, and whose NATS clients also need a
+ * secret.
+ */
 export async function startSecuredMembers(
   cleanUp: AsyncDisposableStack,
   options: Parameters<typeof startStackedMembers>[1],

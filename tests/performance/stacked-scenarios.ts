@@ -15,7 +15,10 @@ export type WatchLoad = Omit<WatchLoadOptions, "address" | "puts"> & { readonly 
 
 const KIB = 1024;
 
-/** Keys with values of the same size. Each size has its own, so that no put changes what another scenario reads. */
+/**
+ * Keys with values of the same size. Each size has its own, so that no put changes what another scenario
+ * reads.
+ */
 const small = { valueBytes: 256, keyCount: 10_000, keyFrom: 0 };
 const objects = { valueBytes: 10 * KIB, keyCount: RANGE_KEYS.list + 1, keyFrom: 10_000 };
 const large = { keyCount: 1000, keyFrom: 20_000 };

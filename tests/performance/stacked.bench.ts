@@ -135,7 +135,9 @@ function cellOf(scenario: string, target: StackedTarget): string {
   return `${scenario}: ${target.name}`;
 }
 
-/** Unlike the figures of single scenarios, it includes what is written later, such as compactions of files. */
+/**
+ * Unlike the figures of single scenarios, it includes what is written later, such as compactions of files.
+ */
 function amplifications(
   targets: readonly StackedTarget[],
   chosen: readonly string[],

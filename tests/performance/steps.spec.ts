@@ -22,7 +22,8 @@ const CALLS = 60;
 /**
  * - messages: a thread is woken with bytes in shared memory.
  * - clones: an object or a buffer goes through a port.
- * - turns: work of the main thread waits for a further turn of the event loop. What a timer has begun doesn't count.
+ * - turns: work of the main thread waits for a further turn of the event loop. What a timer has begun doesn't
+ *   count.
  * - writes: bytes go to a socket, and wake another process. What a timer has begun doesn't count.
  * - copies: JavaScript copies the value, or moves it within a buffer. Sockets and RocksDB copy it as well.
  */
@@ -59,7 +60,10 @@ describe("the steps in all threads of three members", () => {
   }, 120_000);
   afterAll(() => cleanUp.disposeAsync());
 
-  /** Heartbeats and timers add steps to some calls, and a late step moves to the next one. So the first quartile counts. */
+  /**
+   * Heartbeats and timers add steps to some calls, and a late step moves to the next one. So the first
+   * quartile counts.
+   */
   async function expectAtMost(
     members: readonly string[],
     limits: Steps,
@@ -105,9 +109,9 @@ describe("the steps in all threads of three members", () => {
     });
   }
 
-  // The limits include the commit notices and a batch for each follower's applier, which a slow machine needs for every put.
-  // The limits for all members together also leave room for three answers to heartbeats and probes.
-  // Each member copies a value once into its cache.
+  // The limits include the commit notices and a batch for each follower's applier, which a slow machine needs
+  // for every put. The limits for all members together also leave room for three answers to heartbeats and
+  // probes. Each member copies a value once into its cache.
 
   it("don't grow for a put, at the leader", () =>
     expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 19 }, put));

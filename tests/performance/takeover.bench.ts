@@ -88,7 +88,9 @@ class Writers implements AsyncDisposable {
   }
 }
 
-/** Fills one etcd, and restores its database for each member. That takes a third of the work of filling three. */
+/**
+ * Fills one etcd, and restores its database for each member. That takes a third of the work of filling three.
+ */
 async function fill(members: MemberCluster, mebibytes: number, valueBytes: number): Promise<void> {
   await using one = await MemberCluster.plan({ members: 1, flags: FLAGS });
   await using etcd = new EtcdMembers(one);

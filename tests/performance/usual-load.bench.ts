@@ -22,7 +22,10 @@ const usage = `Sends the traffic of a Kubernetes at a fixed rate to \`quorate me
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
 
-/** The warm-up has the rate of this many nodes, so that V8 has soon compiled as much as in a member that has run for minutes. */
+/**
+ * The warm-up has the rate of this many nodes, so that V8 has soon compiled as much as in a member that has
+ * run for minutes.
+ */
 const WARM_UP_NODES = 4000;
 const WARM_UP_TURN_SECONDS = 2;
 

@@ -37,7 +37,9 @@ export interface WatchLoadResult {
   readonly generatorCores: number;
 }
 
-/** Watchers of one stream. etcd's clients share a stream within a process, and a hundred is a common number. */
+/**
+ * Watchers of one stream. etcd's clients share a stream within a process, and a hundred is a common number.
+ */
 const WATCHERS_PER_STREAM = 100;
 const STREAMS_PER_CONNECTION = 20;
 const WITHIN_MS = 120_000;

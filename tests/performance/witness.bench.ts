@@ -1,4 +1,5 @@
-// Measures how long writes pause in a cluster of two with a witness in MinIO, and how many requests the bucket gets. It needs root.
+// Measures how long writes pause in a cluster of two with a witness in MinIO, and how many requests the
+// bucket gets. It needs root.
 import { parseArgs } from "node:util";
 import { maxOf, pause } from "@quorate/base";
 
@@ -38,7 +39,10 @@ async function untilProtected({ members }: SitesCluster): Promise<void> {
   );
 }
 
-/** Returns the longest time between two acknowledged writes of a client that stays at one member, until that member serves alone. */
+/**
+ * Returns the longest time between two acknowledged writes of a client that stays at one member, until that
+ * member serves alone.
+ */
 async function pauseMs({ client }: SiteMember, fault: () => Promise<void>): Promise<number> {
   const acknowledged: number[] = [];
   let isOver = false;
@@ -49,7 +53,8 @@ async function pauseMs({ client }: SiteMember, fault: () => Promise<void>): Prom
         () => pause(10),
       );
   };
-  // A write that was under way at the lost leader waits for its deadline. So new ones begin all the time, as with many clients.
+  // A write that was under way at the lost leader waits for its deadline. So new ones begin all the time, as
+  // with many clients.
   const writers = [write()];
   await eventually("a first write", WAIT, () => acknowledged.length > 0);
   await fault();

@@ -17,8 +17,8 @@ const NOTHING = 0 as LogIndex;
 const NO_TERM = 0 as Term;
 
 /**
- * Tracks the match index that each member has acknowledged to a leader. A leader must not forget it unless the member
- * restarts.
+ * Tracks the match index that each member has acknowledged to a leader. A leader must not forget it unless
+ * the member restarts.
  */
 export class AcknowledgedMatches {
   /** By cluster, leader and member. */
@@ -35,9 +35,10 @@ export class AcknowledgedMatches {
   /**
    * Records the acknowledgements in a message that is delivered to its receiver.
    *
-   * @param removed Removed members, whose acknowledgements the receiver may ignore. Their restart counts all the same.
-   * @param restarted Called before the acknowledgements of a restarted sender are forgotten. Its log may have lost these
-   *   entries.
+   * @param removed Removed members, whose acknowledgements the receiver may ignore. Their restart counts all
+   *   the same.
+   * @param restarted Called before the acknowledgements of a restarted sender are forgotten. Its log may have
+   *   lost these entries.
    */
   onReceive(payload: Uint8Array, removed: readonly MemberId[], restarted: () => void): void {
     const { clusterId, from, to, incarnation, messages } = decodePeerEnvelope(payload);

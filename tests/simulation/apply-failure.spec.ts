@@ -12,9 +12,9 @@ const KEY = utf8("culprit");
 const LEASE = 666;
 
 /**
- * Makes one command fail: applying its entry throws after all its effects were made in memory and in the batch. The
- * command is the first one that `isCulprit` selects on any member. It stays the same for all members and over
- * restarts.
+ * Makes one command fail: applying its entry throws after all its effects were made in memory and in the
+ * batch. The command is the first one that `isCulprit` selects on any member. It stays the same for all
+ * members and over restarts.
  */
 class InjectedApplyFailure {
   index: number | undefined;
@@ -236,7 +236,8 @@ describe("entries that leaders create", () => {
 });
 
 describe("members that end while they decide about an entry", () => {
-  // The seed decides which members fail, when they end, and if a restart installs a version that can apply the entry.
+  // The seed decides which members fail, when they end, and if a restart installs a version that can apply
+  // the entry.
   it.each(Array.from({ length: 40 }, (_, index) => index + 1))(
     "come to the same state, and lose nothing that was acknowledged (seed %i)",
     async (seed) => {

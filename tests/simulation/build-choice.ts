@@ -1,13 +1,22 @@
 import { randomChance, type Prng } from "@quorate/base";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
-/** The version of a build that doesn't exist yet. It has no new rules, but it lets the leader raise the cluster version under faults. */
+/**
+ * The version of a build that doesn't exist yet. It has no new rules, but it lets the leader raise the
+ * cluster version under faults.
+ */
 const NEXT_VERSION = CLUSTER_VERSION_MAX + 1;
 
-/** The chance that a start uses the next build. It is high so that sometimes all members run that build at once. Otherwise the cluster version would never be raised while there are faults. */
+/**
+ * The chance that a start uses the next build. It is high so that sometimes all members run that build at
+ * once. Otherwise the cluster version would never be raised while there are faults.
+ */
 const NEXT_BUILD_CHANCE = 0.7;
 
-/** Chooses a build for each start of a member in an upgrade: the next one, or this one until it is found to be too old. */
+/**
+ * Chooses a build for each start of a member in an upgrade: the next one, or this one until it is found to be
+ * too old.
+ */
 export class BuildChoice {
   /** The highest cluster version in the end. */
   readonly finalVersion: number;

@@ -10,8 +10,8 @@ import { Simulation } from "./simulation";
 const SEEDS = 5;
 const SEEDS_MS_MAX = 15 * 60_000;
 
-// Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
-// simulation.ts. `npm run simulate` plays new seeds.
+// Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks,
+// see simulation.ts. `npm run simulate` plays new seeds.
 describe("a simulated cluster", () => {
   it(
     `keeps all guarantees with the first ${SEEDS} seeds`,

@@ -3,18 +3,23 @@ import { HistoryViolation } from "../consistency/checkers/violation";
 import { isAtLeast } from "./log-order";
 import type { CheckedMember } from "./checked-member";
 
-/** How many recent configurations are tracked. A leader that hasn't applied the newest one yet counts quorums in an older one, which may be joint. */
+/**
+ * How many recent configurations are tracked. A leader that hasn't applied the newest one yet counts quorums
+ * in an older one, which may be joint.
+ */
 const CONFIGURATIONS_KEPT = 3;
 
 export type IsQuorum = (agrees: (id: MemberId) => boolean) => boolean;
 
 /**
- * Checks that committed entries can't be lost. When a member first commits an entry, it must be synced on the disks of
- * a quorum, and no member without it can win an election any more. Without this check, only a crash and a campaign at
- * the right moment would show the mistake, and few seeds have both.
+ * Checks that committed entries can't be lost. When a member first commits an entry, it must be synced on the
+ * disks of a quorum, and no member without it can win an election any more. Without this check, only a crash
+ * and a campaign at the right moment would show the mistake, and few seeds have both.
  */
 export class CommitChecker {
-  /** The votes of members in repair that can't vouch for the candidate's log, each as "voter candidate term". */
+  /**
+   * The votes of members in repair that can't vouch for the candidate's log, each as "voter candidate term".
+   */
   readonly #unsureVotes = new Set<string>();
   #newest = { term: 0, index: 0 } as EntryId;
   #appliedIndex = 0;
@@ -41,7 +46,8 @@ export class CommitChecker {
   }
 
   /**
-   * Checks that `member` may commit everything up to `entry`. This runs before the entry is applied, because it may end a joint configuration, and is not counted in the configuration that it creates.
+   * Checks that `member` may commit everything up to `entry`. This runs before the entry is applied, because
+   * it may end a joint configuration, and is not counted in the configuration that it creates.
    *
    * @throws {HistoryViolation}
    */
@@ -60,15 +66,19 @@ export class CommitChecker {
   }
 
   /**
-   * Returns a function that tells if members are a quorum of a configuration in which some member may count now. The
-   * function keeps using these configurations.
+   * Returns a function that tells if members are a quorum of a configuration in which some member may count
+   * now. The function keeps using these configurations.
    */
   get isQuorum(): IsQuorum {
     const configurations = this.#configurations;
     return (agrees) => configurations.some((configuration) => this.#isQuorumOf(configuration, agrees));
   }
 
-  /** Checks Leader Completeness (thesis §3.6.3) when `member` starts to lead `term`. @throws {HistoryViolation} */
+  /**
+   * Checks Leader Completeness (thesis §3.6.3) when `member` starts to lead `term`.
+   *
+   * @throws {HistoryViolation}
+   */
   checkNewLeader(member: CheckedMember, term: number): void {
     if (member.isRepairing)
       throw new HistoryViolation(`${member.name} leads although its log has lost entries`);
@@ -89,8 +99,9 @@ export class CommitChecker {
   }
 
   /**
-   * A candidate must have a log at least as complete as that of each member that votes for it, including entries that
-   * the voter has lost. A voter in repair may overlook those, but then votes unsure. `checkNewLeader` checks how that was counted.
+   * A candidate must have a log at least as complete as that of each member that votes for it, including
+   * entries that the voter has lost. A voter in repair may overlook those, but then votes unsure.
+   * `checkNewLeader` checks how that was counted.
    *
    * @returns True if the vote must be unsure.
    */
@@ -137,7 +148,10 @@ function formatConfiguration({ incoming, outgoing, incomingObject, outgoingObjec
   return [incoming, outgoing, incomingObject, outgoingObject].join("/");
 }
 
-/** Whether the configuration is joint, and the voters that don't vouch could not have committed an entry in either of its sets. */
+/**
+ * Whether the configuration is joint, and the voters that don't vouch could not have committed an entry in
+ * either of its sets.
+ */
 function isVouchedIn(configuration: Configuration, vouched: (id: MemberId) => boolean): boolean {
   const { incoming, incomingObject, outgoing, outgoingObject } = configuration;
   const areTooFew = (voters: readonly MemberId[], witnessKey: string | undefined): boolean =>

@@ -9,13 +9,16 @@ import type { SimulatedStart } from "./simulated-start";
 import type { ApplierMessage } from "../../services/raft-node/src/messages/applier-messages";
 
 /**
- * Checks the commit index of one process of a member. It may only include entries that its log had recorded as
- * committed at the start, that a leader has confirmed since, or that it has committed as a leader. Without this check,
- * a mistake would only show with other entries at these indexes, which needs several faults.
+ * Checks the commit index of one process of a member. It may only include entries that its log had recorded
+ * as committed at the start, that a leader has confirmed since, or that it has committed as a leader. Without
+ * this check, a mistake would only show with other entries at these indexes, which needs several faults.
  */
 export class CommitIndexChecker {
   #confirmedTo: number;
-  /** The index up to which the member's log can match that of the newest leader from which it has received an append. */
+  /**
+   * The index up to which the member's log can match that of the newest leader from which it has received an
+   * append.
+   */
   #leaderMatch = { term: 0, index: 0 };
   /** The newest term in which it has voted for itself. */
   #ownTerm = 0;
@@ -64,7 +67,8 @@ export class CommitIndexChecker {
   /** @throws {HistoryViolation} */
   expectConfirmed(): void {
     const { commitIndex, repairing } = this.dependencies.node().status();
-    // Applied entries were committed. But while the log lacks some of them, other entries may be at their indexes.
+    // Applied entries were committed. But while the log lacks some of them, other entries may be at their
+    // indexes.
     if (!repairing) this.#confirm(this.start.state.stateMachine.position.index);
     if (commitIndex > this.#confirmedTo)
       throw new HistoryViolation(

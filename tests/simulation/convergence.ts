@@ -16,8 +16,8 @@ import { expectExactQuotaUsage } from "./quota-setter";
 import type { SimulatedMember } from "./simulated-member";
 
 /**
- * True if all members in the leader's configuration have applied as much as the leader, with the newest cluster
- * version.
+ * True if all members in the leader's configuration have applied as much as the leader, with the newest
+ * cluster version.
  */
 export function haveConverged(all: readonly SimulatedMember[]): boolean {
   const status = findLeader(all)?.node?.status();
@@ -28,8 +28,8 @@ export function haveConverged(all: readonly SimulatedMember[]): boolean {
 }
 
 /**
- * Checks convergence: all members have the same applied index and effect hash, and equal data at these revisions.
- * Removed members don't count.
+ * Checks convergence: all members have the same applied index and effect hash, and equal data at these
+ * revisions. Removed members don't count.
  *
  * @throws {HistoryViolation}
  */

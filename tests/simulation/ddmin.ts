@@ -1,7 +1,7 @@
 /**
- * Finds a subset of `items` that still fails, by delta debugging (Zeller and Hildebrandt, 2002): it removes smaller
- * and smaller parts as long as the rest fails. The result is 1-minimal, that is, no single item can be removed, unless
- * the limit was reached before.
+ * Finds a subset of `items` that still fails, by delta debugging (Zeller and Hildebrandt, 2002): it removes
+ * smaller and smaller parts as long as the rest fails. The result is 1-minimal, that is, no single item can
+ * be removed, unless the limit was reached before.
  *
  * @param fails Must be true for `items`. Called at most `runsMax` times.
  */

@@ -12,8 +12,8 @@ const IDS = [1n, 2n, 3n].map((id) => id as MemberId);
 /** A tick is a tenth of this. */
 const ELECTION_TIMEOUT_MS = 1000;
 
-// Goal: the cluster keeps serving when the leader's disk hangs. Method: three members on simulated disks, some of
-// which start to need minutes for a sync, while a client keeps writing.
+// Goal: the cluster keeps serving when the leader's disk hangs. Method: three members on simulated disks,
+// some of which start to need minutes for a sync, while a client keeps writing.
 class DiskStallScenario {
   readonly #time = new VirtualTime();
   readonly #members: readonly SimulatedMember[];

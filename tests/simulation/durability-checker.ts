@@ -23,9 +23,9 @@ interface OutstandingWrite extends TermAndVote {
 }
 
 /**
- * Checks over all restarts that a member's messages only reveal durable data: its term, its vote and its log must be
- * on its disk before (thesis §3.8), and must not be forgotten. Without this check, only a crash in between, and
- * another member that relies on the message, would show a mistake.
+ * Checks over all restarts that a member's messages only reveal durable data: its term, its vote and its log
+ * must be on its disk before (thesis §3.8), and must not be forgotten. Without this check, only a crash in
+ * between, and another member that relies on the message, would show a mistake.
  */
 export class DurabilityChecker {
   /** The term and vote that other members may know, because their write was reported as durable. */
@@ -35,12 +35,16 @@ export class DurabilityChecker {
   #written = this.#revealed;
   #outstanding: OutstandingWrite[] = [];
   /**
-   * True if it has written nothing since it entered its term. Messages that it held back before may leave only now.
+   * True if it has written nothing since it entered its term. Messages that it held back before may leave
+   * only now.
    */
   #hasNewTerm = false;
   /** The last written entry. */
   #last: EntryId | undefined;
-  /** The index of the first entry of the last term. `#lastConfigurationIndex` is that of the last configuration entry. */
+  /**
+   * The index of the first entry of the last term. `#lastConfigurationIndex` is that of the last
+   * configuration entry.
+   */
   #termStartIndex = 0;
   #lastConfigurationIndex = 0;
   #isRepairing = false;
@@ -55,7 +59,9 @@ export class DurabilityChecker {
   #removalIndex = 0;
   /** The last entry that this process has reported as applied. */
   #applied = 0;
-  /** For a leader that has committed nothing yet: the first entry of its term, and the commit index before. */
+  /**
+   * For a leader that has committed nothing yet: the first entry of its term, and the commit index before.
+   */
   #termStart: { readonly at: LogIndex; readonly commit: LogIndex } | undefined;
 
   constructor(
@@ -64,7 +70,11 @@ export class DurabilityChecker {
     /** Returns the end of the log according to the anchor. `undefined` if the anchor may lag. */
     private readonly anchored: (() => EntryId) | undefined,
     private readonly listeners: {
-      /** Called when the member votes for another one. @returns True if that vote must be unsure. */
+      /**
+       * Called when the member votes for another one.
+       *
+       * @returns True if that vote must be unsure.
+       */
       readonly voted: (candidate: MemberId, term: Term) => boolean;
       /** Called when the member commits everything up to `entry`. */
       readonly committed: (entry: EntryId) => void;
@@ -188,7 +198,8 @@ export class DurabilityChecker {
     for (const message of decodePeerEnvelope(payload).messages) {
       if (message.kind === "pre-vote") this.#expectKnownVoters(message.last.index);
       if (!mayRevealUndurable) continue;
-      // Responses of an older term may be wrong by now. The member's messages as a leader stay correct, and may be sent a little later.
+      // Responses of an older term may be wrong by now. The member's messages as a leader stay correct, and
+      // may be sent a little later.
       if (message.kind !== "append" && message.term < this.#written.term)
         this.#violated(`answers for term ${message.term} in term ${this.#written.term}`);
       if (message.kind === "pre-vote" && this.#isRepairing)
@@ -251,7 +262,10 @@ export class DurabilityChecker {
     if (length > 1) this.#violated(`asks for votes, but is ${length} changes of the voters behind its log`);
   }
 
-  /** The first entry of a term is the leader's own. The leader needs it to learn what is committed (thesis §6.4). */
+  /**
+   * The first entry of a term is the leader's own. The leader needs it to learn what is committed (thesis
+   * §6.4).
+   */
   #checkFirstEntryOfTerm({ term, index, type, data }: Entry): void {
     const before = this.#last;
     this.#last = { term, index };
@@ -271,8 +285,8 @@ export class DurabilityChecker {
   }
 
   /**
-   * A leader's first commit must include an entry of its own term. An older entry can still be replaced, even if a
-   * quorum holds it (thesis §3.6.2).
+   * A leader's first commit must include an entry of its own term. An older entry can still be replaced, even
+   * if a quorum holds it (thesis §3.6.2).
    */
   #expectOwnCommit(): void {
     if (this.#termStart === undefined) return;
@@ -285,8 +299,8 @@ export class DurabilityChecker {
   }
 
   /**
-   * A leader may change the membership only after it has committed an entry of its own term and applied the last
-   * change (thesis §4.1).
+   * A leader may change the membership only after it has committed an entry of its own term and applied the
+   * last change (thesis §4.1).
    */
   #expectOneChange({ index }: Entry): void {
     const before = this.#lastConfigurationIndex;
@@ -302,7 +316,8 @@ export class DurabilityChecker {
   /** Returns the part of `message` that a crash could still undo. */
   #undurable(message: Message): string | undefined {
     const { kind, term } = message;
-    if (kind === "pre-vote" || kind === "pre-vote-response") return undefined; // its term is one that nobody has entered
+    // Its term is one that nobody has entered.
+    if (kind === "pre-vote" || kind === "pre-vote-response") return undefined;
     const isOutstanding = (matches: (write: OutstandingWrite) => boolean): boolean =>
       this.#outstanding.some(matches);
     if (term === this.#written.term && isOutstanding(({ isNewTerm }) => isNewTerm)) return `term ${term}`;
@@ -317,7 +332,10 @@ export class DurabilityChecker {
     return isOutstanding(({ from = Infinity }) => from <= match) ? `entry ${match}` : undefined;
   }
 
-  /** Reports a vote to the listeners. It is skipped during a write, because the disk doesn't show the end of the log then. */
+  /**
+   * Reports a vote to the listeners. It is skipped during a write, because the disk doesn't show the end of
+   * the log then.
+   */
   #onVote(candidate: MemberId, term: Term): void {
     if (this.#outstanding.length === 0 && this.listeners.voted(candidate, term)) this.#unsureVoteTerm = term;
   }

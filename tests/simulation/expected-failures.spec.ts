@@ -1,7 +1,9 @@
-// The seeds that are known to fail, and aren't fixed yet. Each must fail with exactly its message, so that this list stays true.
-// When a seed passes, find out why. If its bug is fixed, move it to the rare seeds of `lifecycle/lifecycle.spec.ts`.
+// The seeds that are known to fail, and aren't fixed yet. Each must fail with exactly its message, so that
+// this list stays true. When a seed passes, find out why. If its bug is fixed, move it to the rare seeds of
+// `lifecycle/lifecycle.spec.ts`.
 //
-// This file is not in `lifecycle/`, because mutants run the specs there. A seed that only fails differently would seem to catch a mutant.
+// This file is not in `lifecycle/`, because mutants run the specs there. A seed that only fails differently
+// would seem to catch a mutant.
 import type { Topology } from "./lifecycle/seed-context";
 import { runLifecycleSeed } from "./lifecycle/run-lifecycle-seed";
 import { Violation } from "./lifecycle/violation";

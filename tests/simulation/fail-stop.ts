@@ -1,8 +1,8 @@
 import type { Actor, Clock } from "@quorate/base";
 
 /**
- * Ends the simulated process if an actor meets something that only a newer version knows, as a real thread does. Other
- * errors are findings of the simulation.
+ * Ends the simulated process if an actor meets something that only a newer version knows, as a real thread
+ * does. Other errors are findings of the simulation.
  */
 export class FailStop {
   #failed = false;

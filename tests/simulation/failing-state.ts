@@ -2,7 +2,10 @@ import type { StateColumn, StateMachine, StateMachineOptions } from "@quorate/st
 import type { KeyValueStore, SnapshotStorage } from "@quorate/storage";
 import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 
-/** A state whose machine throws at every put while `fails` returns true, as it would with a bug in one member's build. */
+/**
+ * A state whose machine throws at every put while `fails` returns true, as it would with a bug in one
+ * member's build.
+ */
 export class FailingState extends AppliedState {
   constructor(
     dependencies: { readonly storage: SnapshotStorage<StateColumn> },

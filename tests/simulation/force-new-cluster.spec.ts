@@ -14,8 +14,8 @@ const NEW = { id: 0xc2n, name: "sim-2" };
 const IDS = [1n, 2n, 3n].map((id) => id as MemberId);
 const STEADY = { turnMsMax: 20, stallChance: 0, stallMsMax: 0 };
 
-// Goal: check --force-new-cluster. Method: three members on simulated disks lose power while they write. The former
-// leader becomes a new cluster. The others restart in their old cluster, where they are a majority.
+// Goal: check --force-new-cluster. Method: three members on simulated disks lose power while they write. The
+// former leader becomes a new cluster. The others restart in their old cluster, where they are a majority.
 describe("a new cluster from the leader of a lost one", () => {
   it.each(Array.from({ length: 6 }, (_, index) => index + 1))(
     "has every acknowledged write, and receives nothing of the former one (seed %i)",

@@ -2,9 +2,9 @@ import { isOk, isSerializable, type Operation } from "../consistency/checkers/hi
 import { HistoryViolation } from "../consistency/checkers/violation";
 
 /**
- * Checks that every response includes all revisions that any member had reached when the request was sent. This is
- * stricter than linearizability, which only includes acknowledged writes. It holds because a quorum confirms each
- * read.
+ * Checks that every response includes all revisions that any member had reached when the request was sent.
+ * This is stricter than linearizability, which only includes acknowledged writes. It holds because a quorum
+ * confirms each read.
  *
  * @param revisionTimes The time when the first member reached each revision, ascending.
  * @throws {HistoryViolation}

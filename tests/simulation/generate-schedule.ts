@@ -33,7 +33,10 @@ export interface ScheduleOptions {
   readonly callers: readonly string[];
 }
 
-/** The upper bound of a `pick`, a random number that a fault reduces modulo its number of choices. The range is larger than any number of choices, and divisible by most of them. */
+/**
+ * The upper bound of a `pick`, a random number that a fault reduces modulo its number of choices. The range
+ * is larger than any number of choices, and divisible by most of them.
+ */
 const PICK_MAX = 5039;
 
 type FaultGenerator<K extends FaultKind> = (
@@ -49,7 +52,10 @@ const randomChoice = (prng: Prng): number => randomInteger(prng, 0, PICK_MAX);
 const randomVictim = (prng: Prng): Victim => (randomChance(prng, 0.3) ? "leader" : randomChoice(prng));
 const randomDisk = (prng: Prng): "log" | "state" => randomPick(prng, ["log", "log", "state"]);
 
-/** Generates the random parameters of each kind of fault. Without `forMs`, a fault lasts {@link randomDurationMs}. */
+/**
+ * Generates the random parameters of each kind of fault. Without `forMs`, a fault lasts
+ * {@link randomDurationMs}.
+ */
 const FAULT_GENERATORS: { readonly [K in RandomFaultKind]: FaultGenerator<K> } = {
   crash: (prng, { losesLogs }) => ({
     victim: randomVictim(prng),
@@ -109,13 +115,19 @@ const FAULT_GENERATORS: { readonly [K in RandomFaultKind]: FaultGenerator<K> } =
   "broker-pause": (prng) => ({ broker: randomChoice(prng) }),
   "route-cut": (prng) => ({ broker: randomChoice(prng) }),
 };
-/** The kinds of faults that are generated at random. Each must occur in every set of seeds that is large enough. */
+/**
+ * The kinds of faults that are generated at random. Each must occur in every set of seeds that is large
+ * enough.
+ */
 export const RANDOM_FAULT_KINDS = Object.keys(FAULT_GENERATORS) as RandomFaultKind[];
 
 /** Kinds with many variants, which are picked more often. */
 const FREQUENT_FAULT_KINDS: readonly RandomFaultKind[] = ["crash", "crash", "crash-at"];
 
-/** Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
+/**
+ * Generates all events of a seed: the kinds of faults, their times, targets and lengths, and the operators'
+ * actions.
+ */
 export function generateSchedule(seed: number, options: ScheduleOptions): Schedule {
   const { hasWitness = false, losesLogs, endMs } = options;
   const dataLossScenario =
@@ -194,7 +206,9 @@ function generateOperations(prng: Prng, options: ScheduleOptions): ScheduleItem[
   return items;
 }
 
-/** In most seeds with an operator, a member gets into a rare state shortly before some changes of the voters. */
+/**
+ * In most seeds with an operator, a member gets into a rare state shortly before some changes of the voters.
+ */
 function generateUpsets(prng: Prng, items: Schedule, { endMs, losesLogs }: ScheduleOptions): ScheduleItem[] {
   const chance = randomPick(prng, [0, 0.5, 1]);
   return items.flatMap((item): ScheduleItem[] => {
@@ -211,7 +225,10 @@ function generateUpsets(prng: Prng, items: Schedule, { endMs, losesLogs }: Sched
   });
 }
 
-/** Returns the factor by which pauses are stretched. A witness needs some quiet seconds for the test of its store and for each renewal, so its seeds have longer pauses. */
+/**
+ * Returns the factor by which pauses are stretched. A witness needs some quiet seconds for the test of its
+ * store and for each renewal, so its seeds have longer pauses.
+ */
 function pauseFactor({ hasWitness }: ScheduleOptions): number {
   return hasWitness === true ? 4 : 1;
 }

@@ -2,14 +2,20 @@ import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/bas
 import type { Fault, ScheduleItem } from "./schedule";
 import { STORE_FAULTS, STORES } from "./simulated-witness";
 
-/** The kinds of faults that concern the witness. Each must occur in every set of seeds with a witness that is large enough. */
+/**
+ * The kinds of faults that concern the witness. Each must occur in every set of seeds with a witness that is
+ * large enough.
+ */
 export const WITNESS_FAULTS = ["store-fault", "store-emptied", "stop", "lose-half", "set-witness"] as const;
 
 const SECOND_LOSS_MS = 5000;
 
 const randomChoice = (prng: Prng): number => randomInteger(prng, 0, 119);
 
-/** Generates the faults of the halves of the voters and of the witness store. They come on top of the faults that all seeds have. */
+/**
+ * Generates the faults of the halves of the voters and of the witness store. They come on top of the faults
+ * that all seeds have.
+ */
 export function generateWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
   const items: ScheduleItem[] = [];
   const generators = [
@@ -36,7 +42,11 @@ export function generateWitnessFaults(prng: Prng, endMs: number): ScheduleItem[]
   return items;
 }
 
-/** Generates a scenario in which a disk loses data and half of the voters are lost. Among random faults that hardly happens, because a disk may lose data only while the cluster has fault tolerance. Returns `undefined` for most seeds. */
+/**
+ * Generates a scenario in which a disk loses data and half of the voters are lost. Among random faults that
+ * hardly happens, because a disk may lose data only while the cluster has fault tolerance. Returns
+ * `undefined` for most seeds.
+ */
 export function generateDataLossScenario(prng: Prng, endMs: number): ScheduleItem[] | undefined {
   if (!randomChance(prng, 0.25)) return undefined;
   const items: ScheduleItem[] = [];

@@ -34,7 +34,10 @@ const HEALING_MS_MAX = 60_000;
 const SPEED = { turnMsMax: 4, stallChance: 0, stallMsMax: 0 };
 const NO_MEMBERS: Configuration = { incoming: [], outgoing: [], learners: [] };
 
-/** A cluster of hosts with --auto-heal under steady writes. It continuously checks the safety of Raft, which a split brain would break, and that the number of voters never falls. */
+/**
+ * A cluster of hosts with --auto-heal under steady writes. It continuously checks the safety of Raft, which a
+ * split brain would break, and that the number of voters never falls.
+ */
 export class HealingCluster {
   readonly time = new VirtualTime();
   readonly prng: Prng;
@@ -109,7 +112,11 @@ export class HealingCluster {
     return members.length === this.hosts.length && isSettled && hasSize;
   }
 
-  /** Starts a host with an empty volume. @param machine Its name in the network, if another host has its name. */
+  /**
+   * Starts a host with an empty volume.
+   *
+   * @param machine Its name in the network, if another host has its name.
+   */
   addHost(name: string, requestedRole: RequestedRole, machine = name): HealingHost {
     const host = new HealingHost(
       { name, requestedRole, machine },
@@ -159,7 +166,11 @@ export class HealingCluster {
     return this.until("the full number of voters", () => this.isFullyHealthy && this.leader !== undefined);
   }
 
-  /** Ends the writes, and checks that all members are equal and have every acknowledged key. @throws {HistoryViolation} */
+  /**
+   * Ends the writes, and checks that all members are equal and have every acknowledged key.
+   *
+   * @throws {HistoryViolation}
+   */
   async expectNothingLost(): Promise<void> {
     this.#isWriting = false;
     await this.advance(3000);
@@ -177,7 +188,10 @@ export class HealingCluster {
       throw new HistoryViolation(`${missing.size} of ${this.#acknowledged.size} acknowledged keys are lost`);
   }
 
-  /** Resolves with the milliseconds until a new write was acknowledged. Like a client, it repeats one that fails. */
+  /**
+   * Resolves with the milliseconds until a new write was acknowledged. Like a client, it repeats one that
+   * fails.
+   */
   async timeToWrite(): Promise<number> {
     const since = this.time.now();
     let acknowledgedAt: number | undefined;
@@ -188,7 +202,10 @@ export class HealingCluster {
     return acknowledgedAt! - since;
   }
 
-  /** Reads the newest acknowledged key. The checkers see whether its leader had a quorum, and the key must be there. */
+  /**
+   * Reads the newest acknowledged key. The checkers see whether its leader had a quorum, and the key must be
+   * there.
+   */
   read(): void {
     const key = [...this.#acknowledged].at(-1);
     if (key === undefined) return;

@@ -24,7 +24,10 @@ export interface HealingHostDependencies {
 
 const RETRY_MS = 200;
 
-/** A machine that runs a member with --auto-heal. It imitates the start, so that real Raft nodes heal. `lifecycle/` runs the real start. */
+/**
+ * A machine that runs a member with --auto-heal. It imitates the start, so that real Raft nodes heal.
+ * `lifecycle/` runs the real start.
+ */
 export class HealingHost {
   /** The leader's last response. */
   verdict: AdmissionVerdict | undefined;

@@ -15,7 +15,11 @@ async function startCluster(options: HealingClusterOptions): Promise<HealingClus
   return cluster;
 }
 
-/** Restarts a host with another volume. @returns The former one. */
+/**
+ * Restarts a host with another volume.
+ *
+ * @returns The former one.
+ */
 function mount(host: HealingHost, volume: Volume = {}): Volume {
   const former = host.volume;
   host.crash();
@@ -66,7 +70,8 @@ describe("a simulated cluster that heals", () => {
         const host = cluster.hosts[randomInteger(cluster.prng, 0, cluster.hosts.length - 1)]!;
         const former = mount(host);
         await injectFaults(cluster, host);
-        // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
+        // The volume had only failed to mount. Its return hides the new one, which is a second loss if that
+        // votes already.
         if (
           randomInteger(cluster.prng, 0, 3) === 0 &&
           (cluster.isFullyHealthy || !cluster.voters.includes(host))

@@ -37,9 +37,9 @@ interface PendingRequest {
 }
 
 /**
- * Checks the rules for leases over a change of leaders, in the messages, log entries and responses of one process.
- * Without this check, only a change of leaders just after a renewal, with a client that stops right then, would show a
- * mistake.
+ * Checks the rules for leases over a change of leaders, in the messages, log entries and responses of one
+ * process. Without this check, only a change of leaders just after a renewal, with a client that stops right
+ * then, would show a mistake.
  */
 export class LeaseChecker {
   #inherited: InheritedLeases | undefined;
@@ -121,8 +121,8 @@ export class LeaseChecker {
   }
 
   /**
-   * A new leader must give every lease its remaining time from the last checkpoint (or its full TTL), plus an election
-   * timeout.
+   * A new leader must give every lease its remaining time from the last checkpoint (or its full TTL), plus an
+   * election timeout.
    */
   #expires({ id, sequence }: LeaseExpireRequest): void {
     const { at, leases } = this.#inherited!;
@@ -134,7 +134,10 @@ export class LeaseChecker {
       this.#violated(`ends lease ${id} ${ranMs} ms after it became leader, but ${remainingMs} ms were left`);
   }
 
-  /** Checks that the checkpoint of a renewed lease covers the confirmed TTL, because the next leader will use the checkpoint. */
+  /**
+   * Checks that the checkpoint of a renewed lease covers the confirmed TTL, because the next leader will use
+   * the checkpoint.
+   */
   #renewed(id: LeaseId, bytes: Uint8Array, receivedAt: number): void {
     const ttlSeconds = saturatingNumber(etcdserverpb.LeaseKeepAliveResponse.decode(bytes).TTL);
     const { seconds, at } = this.#remaining.get(id) ?? { seconds: 0, at: 0 };

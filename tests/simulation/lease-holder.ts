@@ -10,8 +10,8 @@ import { toHistoryOutcome } from "./simulated-client";
 import type { SimulatedGateway } from "./simulated-gateway";
 
 /**
- * A client that uses one lease after another. It grants a lease, attaches keys, renews it every third of its TTL for a
- * while, and then revokes or abandons it.
+ * A client that uses one lease after another. It grants a lease, attaches keys, renews it every third of its
+ * TTL for a while, and then revokes or abandons it.
  */
 export class LeaseHolder {
   readonly operations: Operation[] = [];

@@ -14,9 +14,9 @@ const TTL_SECONDS = 2;
 const END_AFTER_MS = { min: TTL_SECONDS * 1000 - 50, max: TTL_SECONDS * 1000 + 300 };
 
 /**
- * A client that reuses the same lease id. Just before a lease expires, it revokes it and grants it again, without
- * waiting in between. So the expiry of the old lease may follow the new grant. It also detaches one key from each
- * lease, and this key must outlive the lease.
+ * A client that reuses the same lease id. Just before a lease expires, it revokes it and grants it again,
+ * without waiting in between. So the expiry of the old lease may follow the new grant. It also detaches one
+ * key from each lease, and this key must outlive the lease.
  */
 export class LeaseRegranter {
   readonly operations: Operation[] = [];
@@ -69,8 +69,8 @@ export class LeaseRegranter {
     const calledAt = time.now();
     const bytes = encodeLeaseGrantRequest({ id: this.#id, ttlSeconds: TTL_SECONDS });
     gateway.write({ kind: "lease-grant", bytes }, (outcome) => {
-      // Both requests are sent together. If one of them failed, the end of the old lease may still follow and end this
-      // one.
+      // Both requests are sent together. If one of them failed, the end of the old lease may still follow and
+      // end this one.
       if (outcome.kind === "failed" || this.#isRevoking) return this.#useNewId();
       lease.acknowledged.push(calledAt);
       this.#attach(lease);

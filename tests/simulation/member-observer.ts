@@ -17,8 +17,8 @@ const RARE_STATE_BY_LOG_MESSAGE: ReadonlyMap<string, RareState> = new Map([
 ]);
 
 /**
- * Detects the rare states that one process of a member reaches, in its log messages and in the messages to and from
- * its threads.
+ * Detects the rare states that one process of a member reaches, in its log messages and in the messages to
+ * and from its threads.
  */
 export class MemberObserver {
   readonly logger: Logger = listeningLogger((message, fields) => this.#onLogRecord(message, fields));

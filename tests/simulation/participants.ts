@@ -155,9 +155,9 @@ export class Participants {
   }
 
   /**
-   * Creates a majority of a foreign cluster with the same member ids, and with so many starts that they could look
-   * like newer incarnations. Each call creates another cluster: two processes with new disks that claim to be the same
-   * member of the same cluster would be clones, which no protocol can distinguish.
+   * Creates a majority of a foreign cluster with the same member ids, and with so many starts that they could
+   * look like newer incarnations. Each call creates another cluster: two processes with new disks that claim
+   * to be the same member of the same cluster would be clones, which no protocol can distinguish.
    */
   foreignCluster(pick: number): Crashable {
     const { initialMembers } = this.options;

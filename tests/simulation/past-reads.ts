@@ -20,8 +20,8 @@ const EVERYTHING: Omit<RangeRequest, "revision"> = {
 };
 
 /**
- * Checks reads of old revisions. At a revision that is kept, a read must return the result of `log` up to there. Below
- * the compact revision, it must be refused.
+ * Checks reads of old revisions. At a revision that is kept, a read must return the result of `log` up to
+ * there. Below the compact revision, it must be refused.
  *
  * @throws {HistoryViolation}
  */

@@ -8,9 +8,9 @@ interface DeferredTimer {
 }
 
 /**
- * The clock and broker connection of a process that can be frozen like with SIGSTOP. While frozen, it gets no messages
- * and runs no timers, but time goes on. Afterwards all due timers run first, and then the waiting messages are
- * delivered, in the same order as in Node. A turn may also end the process.
+ * The clock and broker connection of a process that can be frozen like with SIGSTOP. While frozen, it gets no
+ * messages and runs no timers, but time goes on. Afterwards all due timers run first, and then the waiting
+ * messages are delivered, in the same order as in Node. A turn may also end the process.
  */
 export class PausableProcess implements Clock, Scheduler {
   #paused = false;
@@ -95,7 +95,8 @@ export class PausableProcess implements Clock, Scheduler {
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
-        // Members send requests on this subject inside a promise, which would turn the crash into a rejection.
+        // Members send requests on this subject inside a promise, which would turn the crash into a
+        // rejection.
         if (subject.includes("founding")) this.#run(() => this.hooks.sending(subject, payload));
         else this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
@@ -111,7 +112,10 @@ export class PausableProcess implements Clock, Scheduler {
     };
   }
 
-  /** The callback of a promise runs outside of `#run`, so nothing else would catch a crash. A crashed connection drops the message. */
+  /**
+   * The callback of a promise runs outside of `#run`, so nothing else would catch a crash. A crashed
+   * connection drops the message.
+   */
   #sending(subject: string, payload: Uint8Array): void {
     if (this.#runDepth > 0) this.hooks.sending(subject, payload);
     else this.#run(() => this.hooks.sending(subject, payload));
@@ -125,7 +129,8 @@ export class PausableProcess implements Clock, Scheduler {
     };
     return (message) => {
       if (!this.#paused) return this.#run(() => handle(message));
-      const copied = { ...message, payload: Uint8Array.from(message.payload) }; // the payload is valid only during the call
+      // The payload is valid only during the call.
+      const copied = { ...message, payload: Uint8Array.from(message.payload) };
       this.#deliver(() => handle(copied));
     };
   }

@@ -50,7 +50,9 @@ class WatchedMember {
     return received;
   }
 
-  /** The others write and compact at the end of the pause. The messages to this raft-node are lost meanwhile. */
+  /**
+   * The others write and compact at the end of the pause. The messages to this raft-node are lost meanwhile.
+   */
   async missWrites(pauseMs: number): Promise<void> {
     const { cluster, home } = this;
     cluster.network.disconnect(home.name);
@@ -62,7 +64,8 @@ class WatchedMember {
     const compaction = cluster.send({ kind: "compact", bytes });
     await cluster.advance(500);
     expect(compaction.outcome?.kind).toBe("ok");
-    // The worst order: the raft-node applies the compaction before the fan-out runs again, and the gateway comes last.
+    // The worst order: the raft-node applies the compaction before the fan-out runs again, and the gateway
+    // comes last.
     home.resume();
     cluster.network.reconnect(home.name);
     await cluster.advance(4000);

@@ -1,4 +1,5 @@
-// Goal: the leadership goes where the priorities say, and that never costs a write. Method: three real members on virtual time.
+// Goal: the leadership goes where the priorities say, and that never costs a write. Method: three real
+// members on virtual time.
 import { hexId, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { encodeMembershipChangeRequest } from "@quorate/wire";

@@ -13,9 +13,9 @@ interface Proposal {
 }
 
 /**
- * Checks the fate of proposals from gateways to one process of a member. A proposal may only be accepted in the term
- * that it was made for, so a delayed one has no effect. It may only be reported as superseded after another entry was
- * committed in its place: before that, another member may still commit it.
+ * Checks the fate of proposals from gateways to one process of a member. A proposal may only be accepted in
+ * the term that it was made for, so a delayed one has no effect. It may only be reported as superseded after
+ * another entry was committed in its place: before that, another member may still commit it.
  */
 export class ProposalChecker {
   /** Proposals with equal content. A gateway that was refused proposes the same again for a later term. */

@@ -7,8 +7,8 @@ import type { CheckedMember } from "./checked-member";
 import { AcknowledgedMatches } from "./acknowledged-matches";
 
 /**
- * The longest time that a member may lead without hearing from a quorum, in milliseconds of its own clock: one
- * election timeout, and another one because new members count as heard at first.
+ * The longest time that a member may lead without hearing from a quorum, in milliseconds of its own clock:
+ * one election timeout, and another one because new members count as heard at first.
  */
 const WITHOUT_QUORUM_MS_MAX = 2500;
 
@@ -17,7 +17,10 @@ interface PendingRequest {
   readonly kind: "read" | "lease";
   readonly term: number;
   readonly receivedAt: number;
-  /** The configurations at the time of the request. A leader that was frozen since then doesn't know later ones. */
+  /**
+   * The configurations at the time of the request. A leader that was frozen since then doesn't know later
+   * ones.
+   */
   readonly isQuorum: IsQuorum;
 }
 
@@ -33,13 +36,16 @@ interface Leadership {
 type Leader = Pick<CheckedMember, "id" | "name" | "node" | "state" | "hasEntry">;
 
 /**
- * Checks that a leader needs a quorum for its decisions. It may answer a read or a lease request only after a quorum
- * has answered a message that is newer than the request (thesis §6.4). It may commit only entries that a quorum has
- * acknowledged (§3.5). It must resign if no quorum answers (§6.2). Without this check, only another leader that this
- * one hasn't heard of, and a client that asks at the same time, would show a mistake.
+ * Checks that a leader needs a quorum for its decisions. It may answer a read or a lease request only after a
+ * quorum has answered a message that is newer than the request (thesis §6.4). It may commit only entries that
+ * a quorum has acknowledged (§3.5). It must resign if no quorum answers (§6.2). Without this check, only
+ * another leader that this one hasn't heard of, and a client that asks at the same time, would show a
+ * mistake.
  */
 export class QuorumChecker {
-  /** For each subject: when a member last sent a message to another one, and when that one last received it. */
+  /**
+   * For each subject: when a member last sent a message to another one, and when that one last received it.
+   */
   readonly #sentAt = new Map<string, number>();
   readonly #receivedAt = new Map<string, number>();
   /** By member and reply subject. */
@@ -47,8 +53,9 @@ export class QuorumChecker {
   readonly #leaderships = new Map<MemberId, Leadership>();
   readonly #matches: AcknowledgedMatches;
   /**
-   * The last entry that a member could commit when another member restarted. The restarted one's acknowledgements are
-   * forgotten then, but the member may not have handled them, or applied these entries, yet.
+   * The last entry that a member could commit when another member restarted. The restarted one's
+   * acknowledgements are forgotten then, but the member may not have handled them, or applied these entries,
+   * yet.
    */
   readonly #settled = new Map<MemberId, EntryId>();
 
@@ -111,7 +118,8 @@ export class QuorumChecker {
   }
 
   /**
-   * Checks that `member` may commit everything up to `entry`. As the leader of that term, it needs the acknowledgements of a quorum.
+   * Checks that `member` may commit everything up to `entry`. As the leader of that term, it needs the
+   * acknowledgements of a quorum.
    *
    * @throws {HistoryViolation}
    */
@@ -167,8 +175,8 @@ export class QuorumChecker {
   }
 
   /**
-   * Returns a function that tells which members have contacted `leader` since then, according to `times`. The leader
-   * itself counts.
+   * Returns a function that tells which members have contacted `leader` since then, according to `times`. The
+   * leader itself counts.
    */
   #contactedSince(
     times: ReadonlyMap<string, number>,

@@ -60,7 +60,8 @@ export class QuotaSetter {
 }
 
 /**
- * Compares the use of each quota with a recount of the member's keys. That all members refuse the same requests is in the effect hash.
+ * Compares the use of each quota with a recount of the member's keys. That all members refuse the same
+ * requests is in the effect hash.
  *
  * @throws {HistoryViolation}
  */

@@ -4,9 +4,9 @@ export const USUAL_SEED_COUNT = 400;
 const LARGE_SEED_COUNT = 4000;
 
 /**
- * Rare states that a large enough set of seeds must reach: a check proves little if its case never occurred. They are
- * detected from outside the cores, in the messages of simulated members and in the histories. The number is the size
- * of the set.
+ * Rare states that a large enough set of seeds must reach: a check proves little if its case never occurred.
+ * They are detected from outside the cores, in the messages of simulated members and in the histories. The
+ * number is the size of the set.
  */
 const SEEDS_BY_RARE_STATE = {
   "a campaign ended at the pre-vote": USUAL_SEED_COUNT,

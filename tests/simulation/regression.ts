@@ -26,7 +26,11 @@ export function readRegression(name: string): Regression {
   return JSON.parse(readFileSync(join(DIRECTORY, `${name}.json`), "utf8")) as Regression;
 }
 
-/** Writes one schedule item per line, so that items can be removed by hand. @returns The path of the file. */
+/**
+ * Writes one schedule item per line, so that items can be removed by hand.
+ *
+ * @returns The path of the file.
+ */
 export function writeRegression(name: string, { seed, why, schedule, direct = "off" }: Regression): string {
   mkdirSync(DIRECTORY, { recursive: true });
   const items = schedule.map((item) => `    ${JSON.stringify(item)}`).join(",\n");

@@ -4,13 +4,17 @@ import { shrinkSeed } from "./shrink-schedule";
 import { Simulation } from "./simulation";
 import type { SimulationReport } from "./simulation-report";
 
-/** How many runs the shrinking of a failed seed may take, which is a minute or two. `npm run simulate:shrink` tries longer. */
+/**
+ * How many runs the shrinking of a failed seed may take, which is a minute or two. `npm run simulate:shrink`
+ * tries longer.
+ */
 const SHRINK_RUNS_MAX = 60;
 
 /**
  * Runs one seed. If it fails, its schedule is shrunk and written as a regression file.
  *
- * @throws {Error} A guarantee was broken. The message has the finding, the seed, and the command to repeat it.
+ * @throws {Error} A guarantee was broken. The message has the finding, the seed, and the command to repeat
+ *   it.
  */
 export async function runSeed(seed: number): Promise<SimulationReport> {
   try {

@@ -14,8 +14,9 @@ import type { SimulationReport } from "./simulation-report";
 /** The smallest set of seeds whose coverage is checked. A smaller set may miss something by chance. */
 const CHECKED_SEEDS_MIN = 100;
 /**
- * A set of new seeds must be this many times as large before it is judged. Fixed seeds that reach a state do so in every run. But a state
- * that one set of new seeds in five misses would make the run flaky, and at ten times the size only one set in ten million misses it.
+ * A set of new seeds must be this many times as large before it is judged. Fixed seeds that reach a state do
+ * so in every run. But a state that one set of new seeds in five misses would make the run flaky, and at ten
+ * times the size only one set in ten million misses it.
  */
 const NEW_SEEDS_FACTOR = 10;
 
@@ -54,7 +55,10 @@ const MINIMUM_AVERAGES = {
 type CheckedCounter = keyof typeof MINIMUM_AVERAGES;
 const CHECKED_COUNTERS = Object.keys(MINIMUM_AVERAGES) as CheckedCounter[];
 
-/** What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about watches and leases. */
+/**
+ * What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about
+ * watches and leases.
+ */
 const REQUIRED_COVERAGE = {
   usual: { counts: CHECKED_COUNTERS, marks: RARE_STATES, faults: RANDOM_FAULT_KINDS },
   witness: {

@@ -65,8 +65,8 @@ const DURING_REPLACEMENT: readonly ((prng: Prng) => readonly ScheduleItem[])[] =
 ];
 
 const SCENARIOS: readonly Scenario[] = [
-  // A disk loses entries that its member has acknowledged but not applied. The member restarts once more before it
-  // gets them back.
+  // A disk loses entries that its member has acknowledged but not applied. The member restarts once more
+  // before it gets them back.
   {
     isApplicable: ({ losesLogs, voters }) => losesLogs && voters > 2,
     durationMs: 3000,
@@ -114,7 +114,8 @@ const SCENARIOS: readonly Scenario[] = [
       ...randomPick(prng, DURING_REPLACEMENT)(prng),
     ],
   },
-  // A leader is isolated. When the next leader replaces its last entries, they are still being written to its disk.
+  // A leader is isolated. When the next leader replaces its last entries, they are still being written to its
+  // disk.
   {
     isApplicable: ({ voters }) => voters > 2,
     durationMs: 3300,
@@ -138,8 +139,8 @@ const SCENARIOS: readonly Scenario[] = [
       ];
     },
   },
-  // The former leader leads again. It has new entries at indexes where it lost old ones, and gets requests from its
-  // former term.
+  // The former leader leads again. It has new entries at indexes where it lost old ones, and gets requests
+  // from its former term.
   {
     isApplicable: ({ voters }) => voters > 2,
     durationMs: 4900,
@@ -147,7 +148,10 @@ const SCENARIOS: readonly Scenario[] = [
   },
 ];
 
-/** Generates the events of a seed that has a scenario instead of random faults. Returns `undefined` for most seeds. */
+/**
+ * Generates the events of a seed that has a scenario instead of random faults. Returns `undefined` for most
+ * seeds.
+ */
 export function generateScenario(seed: number, options: ScenarioOptions): ScheduleItem[] | undefined {
   const prng = randomStream(seed, "theme");
   if (!randomChance(prng, SCENARIO_CHANCE)) return undefined;

@@ -1,7 +1,8 @@
 import type { StoreFault } from "./simulated-witness";
 
 /**
- * Selects a member: by a number (modulo the number of started members), or the member that believes to be the leader.
+ * Selects a member: by a number (modulo the number of started members), or the member that believes to be the
+ * leader.
  */
 export type Victim = number | "leader";
 
@@ -25,8 +26,8 @@ export const BOUNDARIES = [
   "send",
 ] as const;
 /**
- * The last three are rare, so only scenarios use them: a snapshot is staged, the log was restarted after a snapshot, a
- * leader has applied a joint configuration.
+ * The last three are rare, so only scenarios use them: a snapshot is staged, the log was restarted after a
+ * snapshot, a leader has applied a joint configuration.
  */
 export type Boundary = (typeof BOUNDARIES)[number] | "snapshot-staged" | "snapshot-decided" | "joint";
 
@@ -40,7 +41,10 @@ export type Fault =
       readonly kind: "crash";
       readonly victim: Victim;
       readonly powerLoss: boolean;
-      /** What the member loses in addition to unsynced data. Nothing is lost while another member has lost data. */
+      /**
+       * What the member loses in addition to unsynced data. Nothing is lost while another member has lost
+       * data.
+       */
       readonly loses: "nothing" | "state" | "log" | "anchor-slot";
       /** The number of synced writes that the log loses, or the anchor slot. */
       readonly pick: number;
@@ -59,12 +63,18 @@ export type Fault =
   /** Members of a foreign cluster that use the same member ids. */
   | { readonly kind: "foreign-cluster"; readonly pick: number }
   | { readonly kind: "crash-watching"; readonly pick: number }
-  /** Brings a member into a rare state, and partitions the network in the middle of the next change of the voters. */
+  /**
+   * Brings a member into a rare state, and partitions the network in the middle of the next change of the
+   * voters.
+   */
   | {
       readonly kind: "upset";
       readonly victim: Victim;
       readonly state: "held" | "log-lost" | "state-lost";
-      /** How many entries of voter changes are written before the one at which the partition begins. A replacement has two. */
+      /**
+       * How many entries of voter changes are written before the one at which the partition begins. A
+       * replacement has two.
+       */
       readonly skip: number;
       /** Chooses who is cut off together with the victim, and how many writes its log loses. */
       readonly pick: number;
@@ -122,7 +132,10 @@ export type Fault =
       readonly kind: "lose-half";
       readonly how: "crash" | "cut" | "cut-with-gateway";
       readonly pick: number;
-      /** If set, the half is lost this long after an entry of the next change of the voters or their witness key. */
+      /**
+       * If set, the half is lost this long after an entry of the next change of the voters or their witness
+       * key.
+       */
       readonly afterMs?: number;
       /** If set, the operator begins such a change, by moving the witness to this store. */
       readonly address?: string;

@@ -40,7 +40,10 @@ export interface SeedOptions {
   readonly mixes: readonly SimulatedClientOptions["mix"][];
   readonly readsSerializably: boolean;
   readonly hasListClients: boolean;
-  /** True if these clients mark their transactions as the workers of a queue do, so that they go on during NOSPACE. */
+  /**
+   * True if these clients mark their transactions as the workers of a queue do, so that they go on during
+   * NOSPACE.
+   */
   readonly listsUseMargin: boolean;
   readonly fanouts: readonly { readonly windowBytesMax: number; readonly historyChunkBytes: number }[];
   readonly watchGateways: readonly {
@@ -77,8 +80,8 @@ export function generateSeedOptions(seed: number): SeedOptions {
   const quota = randomChance(prng, 0.4) ? randomQuota(prng) : undefined;
   const listsUseMargin = quota !== undefined && seed % 10 === 0;
   const mixesBuilds = randomChance(prng, hasWitness ? 0.15 : 0.5);
-  // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
-  // strict anchor.
+  // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible
+  // with a strict anchor.
   const losesLogs = randomChance(
     hasOperator ? randomStream(seed, "lost logs") : prng,
     hasOperator ? 0.6 : 0.8,

@@ -9,7 +9,10 @@ export interface SeedFlags {
   readonly reportOnly?: true;
 }
 
-/** New seeds begin above the fixed ones of the tests, and so far below those with a witness that no run gets there. */
+/**
+ * New seeds begin above the fixed ones of the tests, and so far below those with a witness that no run gets
+ * there.
+ */
 const NEW_SEEDS = { min: 1_000_000, max: 900_000_000 };
 
 export function withSeedFlags(command: Command): Command {
@@ -33,8 +36,8 @@ export function withSeedFlags(command: Command): Command {
 }
 
 /**
- * Whether the failed seeds of a run fail the run. If half of the seeds fail, the search hasn't found a rare case: the simulation or
- * the product is broken, and the run fails also with `--report-only`.
+ * Whether the failed seeds of a run fail the run. If half of the seeds fail, the search hasn't found a rare
+ * case: the simulation or the product is broken, and the run fails also with `--report-only`.
  */
 export function failsRun(
   { reportOnly }: SeedFlags,

@@ -2,8 +2,8 @@ import { randomDirectMode } from "./direct-mode";
 import { writeRegression } from "./regression";
 import { shrinkSeed } from "./shrink-schedule";
 
-// node tests/dist/simulation/shrink.js SEED [RUNS]: removes all events from the schedule of a failing seed that aren't
-// needed for the failure, and writes the rest as a regression file.
+// node tests/dist/simulation/shrink.js SEED [RUNS]: removes all events from the schedule of a failing seed
+// that aren't needed for the failure, and writes the rest as a regression file.
 
 const RUNS_MAX = 500;
 

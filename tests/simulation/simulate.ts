@@ -10,8 +10,8 @@ import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
 import { failsRun, parsePositiveInteger, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
 import type { SeedResult } from "./seed-worker";
 
-// npm run simulate: runs seeds outside of jest, each job in its own thread. The exit
-// code is 1 if a seed broke a guarantee (but see `failsRun`), or if the set did not reach all required states.
+// npm run simulate: runs seeds outside of jest, each job in its own thread. The exit code is 1 if a seed
+// broke a guarantee (but see `failsRun`), or if the set did not reach all required states.
 
 interface SimulateOptions extends SeedFlags {
   readonly witness?: true;
@@ -47,7 +47,10 @@ function parseOptions(argv: readonly string[]): SimulateOptions {
     .opts<SimulateOptions>();
 }
 
-/** Runs seeds in a thread until `take` has none left. An uncaught error ends the thread, and counts as a failure of its seed. */
+/**
+ * Runs seeds in a thread until `take` has none left. An uncaught error ends the thread, and counts as a
+ * failure of its seed.
+ */
 function runSeedsInWorker(
   take: () => number | undefined,
   onResult: (result: SeedResult) => void,
@@ -79,7 +82,10 @@ async function main(argv: readonly string[]): Promise<number> {
     first > LAST_SEED_WITHOUT_WITNESS ? "witness" : "usual",
     options.seeds === undefined ? "new" : "fixed",
   );
-  /** The seeds that are running. The progress line names them, so that a seed which never ends can be repeated too. */
+  /**
+   * The seeds that are running. The progress line names them, so that a seed which never ends can be repeated
+   * too.
+   */
   const runningSeeds = new Set<number>();
   const failed: number[] = [];
   const startedAt = performance.now();

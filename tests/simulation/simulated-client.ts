@@ -54,7 +54,11 @@ export class SimulatedClient {
     this.#stopped = true;
   }
 
-  /** Makes one last call. @param done Called with the finished operation. */
+  /**
+   * Makes one last call.
+   *
+   * @param done Called with the finished operation.
+   */
   finalCall(request: StoreRequest, done: (operation: Operation) => void): void {
     this.#call(request, done);
   }
@@ -95,8 +99,8 @@ export class SimulatedClient {
 }
 
 /**
- * Converts the outcome of a call for the history. A failed write counts as not executed only if the failure is
- * definite.
+ * Converts the outcome of a call for the history. A failed write counts as not executed only if the failure
+ * is definite.
  */
 export function toHistoryOutcome(request: StoreRequest, outcome: CallOutcome): Outcome {
   if (outcome.kind === "ok") return decodeStoreResponse(request, outcome.bytes);

@@ -5,7 +5,8 @@ import type { SimulatedGateway } from "./simulated-gateway";
 const GET_ALARMS = etcdserverpb.AlarmRequest.encode({}).finish();
 
 /**
- * An operator for clusters whose alarms don't clear themselves: lists the alarms from time to time, and disarms each.
+ * An operator for clusters whose alarms don't clear themselves: lists the alarms from time to time, and
+ * disarms each.
  */
 export class SimulatedDisarmer {
   #stopped = false;

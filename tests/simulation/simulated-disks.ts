@@ -15,8 +15,8 @@ const LOSSES_MAX = 20;
 const BOOTSTRAP_SYNCS = 4;
 
 /**
- * The disks of a member's host. They outlive its processes, and lose data in power failures, by corruption and when they
- * are full.
+ * The disks of a member's host. They outlive its processes, and lose data in power failures, by corruption
+ * and when they are full.
  */
 export class SimulatedDisks {
   readonly #log = new MemoryLogDisk({ syncedKept: LOSSES_MAX });
@@ -47,7 +47,11 @@ export class SimulatedDisks {
     return this.#created;
   }
 
-  /** Creates the log if there is none. @param clusterId `undefined`: opens the log of any cluster. */
+  /**
+   * Creates the log if there is none.
+   *
+   * @param clusterId `undefined`: opens the log of any cluster.
+   */
   openLog(clusterId: bigint | undefined): LogStorage {
     const { memberId, name, configuration, cacheBytesMax } = this.options;
     const options = { tailBytesMax: cacheBytesMax };
@@ -115,7 +119,11 @@ export class SimulatedDisks {
     this.#log.loseSyncs(Math.max(0, Math.min(syncs, this.#log.syncedKept - BOOTSTRAP_SYNCS)));
   }
 
-  /** Loses one copy of the anchor. @returns False if there is no other copy. */
+  /**
+   * Loses one copy of the anchor.
+   *
+   * @returns False if there is no other copy.
+   */
   loseAnchorSlot(slot: number): boolean {
     return this.#anchor.loseSlot(slot);
   }
@@ -146,7 +154,10 @@ export class SimulatedDisks {
     return this.#isFull;
   }
 
-  /** Is called by a new process, to make the writes of a full disk fail again. The previous process has used up the earlier failures. */
+  /**
+   * Is called by a new process, to make the writes of a full disk fail again. The previous process has used
+   * up the earlier failures.
+   */
   refuseIfFull(): void {
     if (!this.#isFull) return;
     this.failWrites("log", false);

@@ -43,7 +43,9 @@ export interface SimulatedMemberOptions {
   readonly applyMemory?: { readonly applyStepBytes: number; readonly applyResponseBytes: number };
   readonly snapshotChunkBytes: number;
   readonly quota: QuotaOptions;
-  /** True if each start chooses between the next build and this one, until this one is found to be too old. */
+  /**
+   * True if each start chooses between the next build and this one, until this one is found to be too old.
+   */
   readonly mixesBuilds: boolean;
   /** How often the leader compares the members' key-values; `undefined` for never. */
   readonly corruptCheckMs?: number;
@@ -60,7 +62,10 @@ export interface SimulatedMemberOptions {
   readonly strictAnchor: boolean;
   /** Default: as in production. */
   readonly limits?: SmallLimits;
-  /** True if it only communicates with other members. It serves no clients and doesn't announce its leadership. */
+  /**
+   * True if it only communicates with other members. It serves no clients and doesn't announce its
+   * leadership.
+   */
   readonly raftOnly?: boolean;
   /** Returns the direct-link layer around each of the member's connections. */
   readonly directLink?: () => DirectLinkProvider;

@@ -55,7 +55,11 @@ export interface SimulatedMemberDependencies {
   ) => void;
   /** Called when NOSPACE becomes active, with the last applied index. */
   readonly spaceAlarm: (index: number) => void;
-  /** Called when the member votes for another one. @returns True if that vote must be unsure. */
+  /**
+   * Called when the member votes for another one.
+   *
+   * @returns True if that vote must be unsure.
+   */
   readonly voted?: (member: SimulatedMember, candidate: MemberId, term: Term) => boolean;
   /** Called when the member commits everything up to `entry`. */
   readonly committed?: (member: SimulatedMember, entry: EntryId) => void;
@@ -203,8 +207,8 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /**
-   * True if its disk allows that it has voted for `candidate`. Also true if the disk has lost data or has a later
-   * term.
+   * True if its disk allows that it has voted for `candidate`. Also true if the disk has lost data or has a
+   * later term.
    */
   mayHaveVoted(candidate: MemberId, term: number): boolean {
     const { hardState } = this.disks.log;
@@ -414,7 +418,8 @@ export class SimulatedMember implements CheckedMember {
   }
 
   /**
-   * Checks that the member finds everything that it left on its disks, except for data that were lost on purpose.
+   * Checks that the member finds everything that it left on its disks, except for data that were lost on
+   * purpose.
    *
    * @throws {HistoryViolation}
    */

@@ -34,8 +34,8 @@ export const OPERATOR_ACTIONS: readonly OperatorAction[] = [
 const LEARNERS_MAX = 1;
 
 /**
- * Changes the membership and transfers the leadership. Sends each request to the member that it believes to be the
- * leader.
+ * Changes the membership and transfers the leadership. Sends each request to the member that it believes to
+ * be the leader.
  */
 export class SimulatedOperator {
   #changes = 0;

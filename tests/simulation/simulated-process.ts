@@ -232,7 +232,8 @@ export class SimulatedProcess {
     );
     const written = (): void => this.dependencies.crashPoint.cross("apply");
     const steps = this.options.background ?? { stepWork: 10, stepPauseMs: 10 };
-    // A step takes no virtual time. Without this delay, no fault could hit an idle member in the middle of a job.
+    // A step takes no virtual time. Without this delay, no fault could hit an idle member in the middle of a
+    // job.
     const scheduler = { post: (step: () => void) => void clock.setTimer(steps.stepPauseMs, step) };
     const background = new BackgroundPace(steps, { clock, scheduler });
     const actor = new ApplierActor(

@@ -4,14 +4,16 @@ import { StorageWriteError } from "@quorate/storage";
 export interface ThreadSpeed {
   /** The maximum duration of a turn in milliseconds. The minimum is 0. */
   readonly turnMsMax: number;
-  /** The probability of a stall in each turn, and its maximum length. Simulates a disk that syncs for seconds. */
+  /**
+   * The probability of a stall in each turn, and its maximum length. Simulates a disk that syncs for seconds.
+   */
   readonly stallChance: number;
   readonly stallMsMax: number;
 }
 
 /**
- * A simulated thread. Messages that arrive during a turn wait and share the next turn. After `kill`, unfinished work
- * is lost and has no effect.
+ * A simulated thread. Messages that arrive during a turn wait and share the next turn. After `kill`,
+ * unfinished work is lost and has no effect.
  */
 export class SimulatedThread<M> implements ActorRef<M> {
   #waiting: M[] = [];

@@ -17,7 +17,9 @@ import type { WatchRecord } from "../consistency/checkers/watches";
 import { toSeenEvent } from "../consistency/workloads/store-messages";
 import type { SimulatedWatchGateway } from "./simulated-watch-gateway";
 
-/** A range that the client keeps watching. If the stream breaks, it resumes the watch as etcd's client does. */
+/**
+ * A range that the client keeps watching. If the stream breaks, it resumes the watch as etcd's client does.
+ */
 interface WatchedRange {
   readonly range: KeyRange;
   readonly prevKv: boolean;
@@ -32,8 +34,8 @@ interface WatchedRange {
 const EVERYTHING: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
 /**
- * A client with one watch stream, which it reopens at any gateway when it breaks. It has several watchers, sometimes
- * replaces one, requests progress, and sometimes stops reading for a while.
+ * A client with one watch stream, which it reopens at any gateway when it breaks. It has several watchers,
+ * sometimes replaces one, requests progress, and sometimes stops reading for a while.
  */
 export class SimulatedWatchClient {
   readonly records: WatchRecord[] = [];
@@ -274,7 +276,10 @@ export class SimulatedWatchClient {
   }
 }
 
-/** Converts a range for the checker. It normalizes a range to the end of the keys, which can be written in two ways. */
+/**
+ * Converts a range for the checker. It normalizes a range to the end of the keys, which can be written in two
+ * ways.
+ */
 function toKeySpan({ key, rangeEnd }: KeyRange): KeySpan {
   if (rangeEnd === undefined) return { key: binaryString(key) };
   return { key: binaryString(key), rangeEnd: rangeEnd.length === 0 ? "\0" : binaryString(rangeEnd) };

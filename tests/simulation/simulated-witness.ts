@@ -3,7 +3,10 @@ import { objectAddress, splitObjectAddress, type StoredObject } from "@quorate/w
 import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 
-/** The faults of a witness store. "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the responses are lost. "unmounted": the host finds a directory of its own at the address. */
+/**
+ * The faults of a witness store. "slow": a request takes up to 12 s, which is longer than a member waits.
+ * "lossy": half of the responses are lost. "unmounted": the host finds a directory of its own at the address.
+ */
 export const STORE_FAULTS = ["down", "slow", "lossy", "read-only", "unmounted"] as const;
 export type StoreFault = (typeof STORE_FAULTS)[number];
 
@@ -13,7 +16,10 @@ export const STORES = ["file:///one", "file:///other"] as const;
 /** One step of the simulation, after which the members' promises go on. */
 const REACTION_MS = 20;
 
-/** The stores of a witness, and each host's connection to them. A request takes effect even if its sender has crashed meanwhile. */
+/**
+ * The stores of a witness, and each host's connection to them. A request takes effect even if its sender has
+ * crashed meanwhile.
+ */
 export class SimulatedWitness {
   /** The current fault of the store, by the name of the host that sees it. */
   readonly faults = new Map<string, StoreFault>();
@@ -51,7 +57,10 @@ export class SimulatedWitness {
     return this.#stores.get(store)?.get(name)?.kind === "open";
   }
 
-  /** Whether a claim may still come. A claim is a read and then a compare-and-swap, so one may follow while a response is in flight, or its member has not run since. */
+  /**
+   * Whether a claim may still come. A claim is a read and then a compare-and-swap, so one may follow while a
+   * response is in flight, or its member has not run since.
+   */
   get awaitsResponses(): boolean {
     return this.time.now() <= this.#lastResponseAt + REACTION_MS;
   }

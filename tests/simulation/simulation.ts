@@ -35,7 +35,10 @@ import { randomStream } from "./streams";
 import { WitnessChecker } from "./witness-checker";
 
 const FAULTS_MS = { usual: 12_000, witness: 24_000 };
-/** The time within which the witness must give fault tolerance again. A leader waits a minute at most before it renews the witness or tests a store again, and a slow test may take as long. */
+/**
+ * The time within which the witness must give fault tolerance again. A leader waits a minute at most before
+ * it renews the witness or tests a store again, and a slow test may take as long.
+ */
 const FAULT_TOLERANCE_RETURN_MS = 130_000;
 /** The time for the cluster to work again after all faults have ended. */
 const RECOVERY_MS = 15_000;
@@ -45,16 +48,19 @@ const AGREEMENT_MS = 40_000;
 const UPGRADE_EVERY_MS = 400;
 /** The number of messages that are kept to be replayed late. */
 const REPLAY_BUFFER_MESSAGES = 5000;
-/** The limit of the linearizability search, which takes some seconds. It is counted in steps and not in time, so that a seed gives the same result everywhere. */
+/**
+ * The limit of the linearizability search, which takes some seconds. It is counted in steps and not in time,
+ * so that a seed gives the same result everywhere.
+ */
 const SEARCH_STEPS_MAX = 300_000;
 
 /** A part of a run, which yields after each step of the time. */
 type Steps = Generator<undefined, void>;
 
 /**
- * Runs a whole cluster with one seed: real cores and actors, with simulated time, broker, disks and clients. The
- * faults come from the seed or from a given schedule. Throws if a guarantee was broken, and otherwise returns a
- * report.
+ * Runs a whole cluster with one seed: real cores and actors, with simulated time, broker, disks and clients.
+ * The faults come from the seed or from a given schedule. Throws if a guarantee was broken, and otherwise
+ * returns a report.
  */
 export class Simulation {
   /** The external events: generated from the seed, or given. */
@@ -209,8 +215,8 @@ export class Simulation {
   }
 
   /**
-   * Reordered messages arrive after the faults have ended. Late heartbeats of a former leader make its followers refuse
-   * their votes, so the time for an election starts after the last of them.
+   * Reordered messages arrive after the faults have ended. Late heartbeats of a former leader make its
+   * followers refuse their votes, so the time for an election starts after the last of them.
    */
   *#outlastLateHeartbeats(): Steps {
     const delays = this.schedule.map((item) =>
@@ -222,7 +228,10 @@ export class Simulation {
       yield* this.#advance(RECOVERY_MS / 15);
   }
 
-  /** Checks that the fault tolerance comes back by itself. Then half of the voters lose power, and the others must serve. */
+  /**
+   * Checks that the fault tolerance comes back by itself. Then half of the voters lose power, and the others
+   * must serve.
+   */
   *#loseHalf(): Generator<undefined, readonly SimulatedMember[]> {
     const { members } = this.#participants;
     const needsNoWitnessKey = ({ id, node, state }: SimulatedMember): boolean => {
@@ -261,7 +270,9 @@ export class Simulation {
       throw new HistoryViolation(`the cluster does not serve requests again: ${served} answers`);
   }
 
-  /** After the faults: once, or repeatedly until the end if space is short, because the last writes need some. */
+  /**
+   * After the faults: once, or repeatedly until the end if space is short, because the last writes need some.
+   */
   #compactLater(): void {
     this.#time.setTimer(randomInteger(this.#prng, 100, 2000), () => {
       this.#compact(this.#observer.revision);

@@ -1,4 +1,5 @@
-// Goal: a switch ends with all votes at one site, and loses nothing, whatever interrupts it. Method: six real members on virtual time.
+// Goal: a switch ends with all votes at one site, and loses nothing, whatever interrupts it. Method: six real
+// members on virtual time.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { standbysOf } from "@quorate/state-machine";
 import { encodeMembershipChangeRequest } from "@quorate/wire";

@@ -10,7 +10,10 @@ import type { SimulatedMemberOptions } from "./simulated-member-options";
 
 const IDS = [11n, 12n, 13n] as MemberId[];
 
-/** Three members and a gateway, for tests that corrupt one member on purpose. If corruption is found in a member, it ends like a real process. */
+/**
+ * Three members and a gateway, for tests that corrupt one member on purpose. If corruption is found in a
+ * member, it ends like a real process.
+ */
 export class SmallCluster {
   readonly time = new VirtualTime();
   readonly network: MemoryNetwork;
@@ -43,7 +46,8 @@ export class SmallCluster {
             cacheBytesMax: 300,
             state: { cacheBytesMax: 0 }, // a cache would hide corrupt rows
             autoCompaction: undefined,
-            logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so the member recovers by a snapshot, or from its own log
+            // So the member recovers by a snapshot, or from its own log.
+            logKeepEntries: seed % 2 === 0 ? 5 : 5000,
             logKeepBytesMax: 1024 * 1024,
             snapshotChunkBytes: 2000,
             quota: { quotaBytes: Infinity, alarmClearing: "auto" },
@@ -93,7 +97,11 @@ export class SmallCluster {
     return acknowledged;
   }
 
-  /** Sends one request. @returns An object that gets the outcome later. */
+  /**
+   * Sends one request.
+   *
+   * @returns An object that gets the outcome later.
+   */
   send(command: RawCommand & { readonly kind: WriteKind }): { outcome?: CallOutcome } {
     const response: { outcome?: CallOutcome } = {};
     this.gateway.write(command, (outcome) => {
@@ -103,7 +111,11 @@ export class SmallCluster {
     return response;
   }
 
-  /** Writes new keys without waiting in between. @returns The keys that are acknowledged so far. */
+  /**
+   * Writes new keys without waiting in between.
+   *
+   * @returns The keys that are acknowledged so far.
+   */
   writeMany(prefix: string, count: number): ReadonlySet<string> {
     const acknowledged = new Set<string>();
     for (let index = 0; index < count; index += 1) {

@@ -22,7 +22,10 @@ export interface SmallLimits {
 
 const STREAM = 0x5ea1;
 
-/** Picks the limits for one seed, from a random stream of their own. Each limit is small in some seeds, and as in production in others. */
+/**
+ * Picks the limits for one seed, from a random stream of their own. Each limit is small in some seeds, and as
+ * in production in others.
+ */
 export function randomLimits(seed: number): SmallLimits {
   const prng = seededPrng(seed * 0x1_0000 + STREAM);
   const { inflightMessagesMax, inflightBytesMax, appendBytesMax, applyBytesMax } = RAFT_DEFAULTS;

@@ -9,7 +9,10 @@ interface VoterSet {
   readonly object: string | undefined;
 }
 
-/** Checks the rules of `docs/internals/witness.md` from outside the members. A broken rule loses data only if a partition and a claim follow within milliseconds, and few seeds have that. */
+/**
+ * Checks the rules of `docs/internals/witness.md` from outside the members. A broken rule loses data only if
+ * a partition and a claim follow within milliseconds, and few seeds have that.
+ */
 export class WitnessChecker {
   /** The newest configuration that any member has applied. */
   #configuration: Configuration;
@@ -30,7 +33,10 @@ export class WitnessChecker {
     return this.#configuration;
   }
 
-  /** `member` has applied everything up to `index`. A leader applies each change before the next, so none is missed here. */
+  /**
+   * `member` has applied everything up to `index`. A leader applies each change before the next, so none is
+   * missed here.
+   */
   applied(member: SimulatedMember, index: number, members: readonly SimulatedMember[]): void {
     const { isBootstrapped: founded, configuration } = member.state!.stateMachine.membership;
     if (index <= this.#appliedIndex || !founded) return;
@@ -60,7 +66,11 @@ export class WitnessChecker {
     }
   }
 
-  /** Called repeatedly. @throws {HistoryViolation} */
+  /**
+   * Called repeatedly.
+   *
+   * @throws {HistoryViolation}
+   */
   check(members: readonly SimulatedMember[]): void {
     const sets = toVoterSets(this.#configuration);
     const claimed = sets.filter((set) => this.#isClaimed(set));
@@ -79,7 +89,10 @@ export class WitnessChecker {
       );
   }
 
-  /** Whether the leader says that either half may be lost, and no claim or deletion has made that untrue behind its back. */
+  /**
+   * Whether the leader says that either half may be lost, and no claim or deletion has made that untrue
+   * behind its back.
+   */
   isProtected(members: readonly SimulatedMember[]): boolean {
     return this.stores.isOpen(this.#configuration.incomingObject) && this.#isReportedOpen(members);
   }

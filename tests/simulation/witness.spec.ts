@@ -1,4 +1,5 @@
-// Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on virtual time.
+// Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on
+// virtual time.
 import { randomChance, randomInteger, randomPick, decodeUtf8 } from "@quorate/base";
 import { decodeNodeResponse, encodeMembershipChangeRequest } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";

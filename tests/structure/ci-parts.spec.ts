@@ -32,7 +32,8 @@ const ENTRIES = [
 ].map((name) => `tests/${name}`);
 const PREPARATION = ["install", "npm"];
 
-// Goal: the stages of `.ci/run` leave nothing out. Method: the real script, in a repository whose programs only note their calls.
+// Goal: the stages of `.ci/run` leave nothing out. Method: the real script, in a repository whose programs
+// only note their calls.
 (process.platform === "linux" ? describe : describe.skip)("the stages of CI", () => {
   let directory: TemporaryDirectory;
   const path = (name: string): string => join(directory.path, name);

@@ -10,7 +10,8 @@ import { temporaryDirectory, type TemporaryDirectory } from "../harness/temporar
 
 const WAIT = { withinMs: 30_000 };
 
-// Goal: the steps of `.ci/run` never leave out a check that has not passed on these files. Method: a small repository with its own steps.
+// Goal: the steps of `.ci/run` never leave out a check that has not passed on these files. Method: a small
+// repository with its own steps.
 (process.platform === "linux" ? describe : describe.skip)("the steps of CI", () => {
   let directory: TemporaryDirectory;
   const path = (name: string) => join(directory.path, name);
@@ -26,7 +27,10 @@ const WAIT = { withinMs: 30_000 };
 
   afterEach(() => directory[Symbol.asyncDispose]());
 
-  /** The command `work NAME` notes that it ran, and fails if the file `NAME.log` exists. `hang` leaves a detached process. */
+  /**
+   * The command `work NAME` notes that it ran, and fails if the file `NAME.log` exists. `hang` leaves a
+   * detached process.
+   */
   function declareSteps(...steps: string[]) {
     const lines = [
       `set -euo pipefail; cd '${directory.path}'; source '${repositoryRoot}/.ci/steps.sh'; PARTS=(gate); read_arguments "$@"; begin_run`,

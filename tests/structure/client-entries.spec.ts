@@ -27,8 +27,8 @@ const twice = names.flat().filter((key) => imported[key] !== required[key] || im
 console.log(JSON.stringify({ names, twice }));
 `;
 
-// Goal: applications see only documented names. Method: each package that has the built library is copied into an empty
-// project, where Node, a bundler and the compiler resolve it by its `package.json`.
+// Goal: applications see only documented names. Method: each package that has the built library is copied
+// into an empty project, where Node, a bundler and the compiler resolve it by its `package.json`.
 describe.each([
   ["@quorate/client", "libs/client/package.json", "dist/package"],
   ["quorate", "package.json", BUILT],

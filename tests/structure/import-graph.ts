@@ -6,8 +6,8 @@ import { preProcessFile } from "typescript";
 export type ImportGraph = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Reads the relative imports of all TypeScript files in some directories, including `import type`. Imports of packages are
- * left out, because the linter already keeps them in layers.
+ * Reads the relative imports of all TypeScript files in some directories, including `import type`. Imports of
+ * packages are left out, because the linter already keeps them in layers.
  *
  * @param directories Relative to `root`, as are the paths in the result.
  */
@@ -36,8 +36,8 @@ function importsOf(root: string, file: string): string[] {
 }
 
 /**
- * Returns the imports between the directories and files that lie side by side in a project's `src`, at every depth. A directory imports what any
- * file in it imports. Specs are left out.
+ * Returns the imports between the directories and files that lie side by side in a project's `src`, at every
+ * depth. A directory imports what any file in it imports. Specs are left out.
  */
 export function directoryGraph(files: ImportGraph): ImportGraph {
   const graph = new Map<string, string[]>();
@@ -54,7 +54,9 @@ export function directoryGraph(files: ImportGraph): ImportGraph {
   return graph;
 }
 
-/** Returns a shortest cycle for each group of files that import each other (a strongly connected component). */
+/**
+ * Returns a shortest cycle for each group of files that import each other (a strongly connected component).
+ */
 export function importCycles(graph: ImportGraph): string[][] {
   const seen = new Set<string>();
   const cycles: string[][] = [];

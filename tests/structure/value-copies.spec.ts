@@ -41,7 +41,11 @@ function newState(): AppliedState {
   return new AppliedState({ storage });
 }
 
-/** Encodes the next entry with a put. @returns A function that applies it. */
+/**
+ * Encodes the next entry with a put.
+ *
+ * @returns A function that applies it.
+ */
 function putOf({ stateMachine }: AppliedState, value: Uint8Array) {
   const bytes = etcdserverpb.PutRequest.encode({ key: KEY, value }).finish();
   const index = (stateMachine.position.index + 1) as LogIndex;
@@ -193,7 +197,11 @@ function watchedMember() {
       });
       time.advance(100);
     },
-    /** Puts `value`. @returns How often `counted` is copied afterwards, and whether the client gets it. */
+    /**
+     * Puts `value`.
+     *
+     * @returns How often `counted` is copied afterwards, and whether the client gets it.
+     */
     put(value: Uint8Array, counted = value) {
       const before = stateMachine.position;
       const result = put(state, value);

@@ -11,7 +11,10 @@ export class AccessControl {
 
   constructor(readonly state: AuthState) {}
 
-  /** Checks that the caller is a valid user. Returns the error, or `undefined` if it is one or authentication is off. */
+  /**
+   * Checks that the caller is a valid user. Returns the error, or `undefined` if it is one or authentication
+   * is off.
+   */
   checkUser(caller: Caller | undefined): AccessError | undefined {
     return this.#check(caller, "user-not-found", () => true);
   }
@@ -21,12 +24,18 @@ export class AccessControl {
     return this.#check(caller, "user-not-found", (user) => this.#isRoot(user));
   }
 
-  /** Checks that the caller may read every key of the range. Returns the error, or `undefined` if access is allowed. */
+  /**
+   * Checks that the caller may read every key of the range. Returns the error, or `undefined` if access is
+   * allowed.
+   */
   checkRead(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
     return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).readable.covers(range));
   }
 
-  /** Checks that the caller may write every key of the range. Returns the error, or `undefined` if access is allowed. */
+  /**
+   * Checks that the caller may write every key of the range. Returns the error, or `undefined` if access is
+   * allowed.
+   */
   checkWrite(caller: Caller | undefined, range: KeyRange): AccessError | undefined {
     return this.#checkKeyAccess(caller, (user) => this.#permittedRanges(user).writable.covers(range));
   }
@@ -35,7 +44,10 @@ export class AccessControl {
     return this.#check(caller, "permission-denied", (user) => this.#isRoot(user) || isAllowed(user));
   }
 
-  /** Checks the caller's login, and then its permission. The checks run in the same order as in etcd, so clients get the same error. */
+  /**
+   * Checks the caller's login, and then its permission. The checks run in the same order as in etcd, so
+   * clients get the same error.
+   */
   #check(
     caller: Caller | undefined,
     unknownUserCode: AccessErrorCode,

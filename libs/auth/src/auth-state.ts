@@ -10,12 +10,21 @@ import {
   type User,
 } from "./types";
 
-/** The users, the roles, and whether authentication is enabled. A state is immutable: each command creates the next one. */
+/**
+ * The users, the roles, and whether authentication is enabled. A state is immutable: each command creates the
+ * next one.
+ */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** The auth revision. It grows with each change of users and roles, when authentication is turned off, and when the token key is replaced. */
+  /**
+   * The auth revision. It grows with each change of users and roles, when authentication is turned off, and
+   * when the token key is replaced.
+   */
   readonly revision: number;
-  /** The key, in hexadecimal, with which gateways sign tokens. Empty before the first `enable`, and from a restore to the first login. */
+  /**
+   * The key, in hexadecimal, with which gateways sign tokens. Empty before the first `enable`, and from a
+   * restore to the first login.
+   */
   readonly tokenKey: string;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
@@ -29,7 +38,10 @@ export const NO_AUTH: AuthState = {
   roles: new Map(),
 };
 
-/** Returns a number that grows with every change of the state. The revision doesn't when authentication is turned on. */
+/**
+ * Returns a number that grows with every change of the state. The revision doesn't when authentication is
+ * turned on.
+ */
 export function authVersionOf({ revision, isEnabled }: AuthState): number {
   return 2 * revision + Number(isEnabled);
 }
@@ -102,7 +114,8 @@ function setTokenKey(
 ): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members check each caller's `since` and auth revision, so old tokens stop working even at gateways that still have the old key.
+  // Members check each caller's `since` and auth revision, so old tokens stop working even at gateways that
+  // still have the old key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };
@@ -202,7 +215,10 @@ function sortedByName<Entry>(map: ReadonlyMap<string, Entry>): ReadonlyMap<strin
   return new Map([...map].sort(([a], [b]) => compareNames(a, b)));
 }
 
-/** Compares names by UTF-16 code units. `localeCompare` is not used, because its result depends on the machine. */
+/**
+ * Compares names by UTF-16 code units. `localeCompare` is not used, because its result depends on the
+ * machine.
+ */
 function compareNames(a: string, b: string): number {
   if (a < b) return -1;
   return a > b ? 1 : 0;

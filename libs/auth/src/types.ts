@@ -7,7 +7,10 @@ export type Access = "read" | "write" | "read-write";
 export interface KeyPermission {
   readonly access: Access;
   readonly key: Uint8Array;
-  /** The exclusive end of the range. `undefined` means only `key`. An empty array or a single zero byte means no upper bound. */
+  /**
+   * The exclusive end of the range. `undefined` means only `key`. An empty array or a single zero byte means
+   * no upper bound.
+   */
   readonly rangeEnd: Uint8Array | undefined;
 }
 
@@ -25,7 +28,10 @@ export interface User {
   readonly noPassword: boolean;
   /** Ordered by name. */
   readonly roles: readonly string[];
-  /** The auth revision that created the user, or last changed the password or the token signing key. Tokens issued before it are invalid. */
+  /**
+   * The auth revision that created the user, or last changed the password or the token signing key. Tokens
+   * issued before it are invalid.
+   */
   readonly since: number;
 }
 
@@ -33,9 +39,15 @@ export interface User {
 export interface Caller {
   /** The user name. It is empty if the sender has not logged in. */
   readonly user: string;
-  /** The auth revision for which the login is valid. The caller must log in again after any later change of users or roles. `undefined` means that the login survives such changes. */
+  /**
+   * The auth revision for which the login is valid. The caller must log in again after any later change of
+   * users or roles. `undefined` means that the login survives such changes.
+   */
   readonly revision: number | undefined;
-  /** The user's `since` at the time of a login with a password. `undefined` means that the login doesn't depend on the password. */
+  /**
+   * The user's `since` at the time of a login with a password. `undefined` means that the login doesn't
+   * depend on the password.
+   */
   readonly since: number | undefined;
 }
 
@@ -47,7 +59,10 @@ export type AuthCommand =
   /** @param tokenKey Random bytes in hexadecimal, with which gateways sign tokens. */
   | { readonly action: "enable"; readonly tokenKey: string }
   | { readonly action: "disable" }
-  /** @param replaces Whether an existing token key is replaced. If false, the key is set only if the cluster has none. */
+  /**
+   * @param replaces Whether an existing token key is replaced. If false, the key is set only if the cluster
+   *   has none.
+   */
   | { readonly action: "set-token-key"; readonly tokenKey: string; readonly replaces: boolean }
   | {
       readonly action: "user-add";
@@ -96,7 +111,10 @@ export type AccessErrorCode =
   | "permission-denied"
   /** Users or roles have changed since the login. */
   | "auth-revision-old"
-  /** The user's password has changed since the login, or the user was deleted and created again with the same name. */
+  /**
+   * The user's password has changed since the login, or the user was deleted and created again with the same
+   * name.
+   */
   | "invalid-auth-token";
 
 export interface AccessError {

@@ -9,25 +9,41 @@ interface WatchLogin {
   readonly user: string;
   /** The user's `since` at the last check. It is `undefined` if a client certificate identifies the user. */
   readonly since: number | undefined;
-  /** The auth revision of the last check. It is `undefined` for a simple token: such a token contains `since`, so a new password ends its watches. */
+  /**
+   * The auth revision of the last check. It is `undefined` for a simple token: such a token contains `since`,
+   * so a new password ends its watches.
+   */
   readonly checkedRevision: number | undefined;
 }
 
-/** Authorizes the watches of one stream, in gateways and fan-outs alike. A new watch needs a login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read permission. */
+/**
+ * Authorizes the watches of one stream, in gateways and fan-outs alike. A new watch needs a login that is
+ * still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read
+ * permission.
+ */
 export class WatchRights {
   #login: WatchLogin | undefined;
 
-  /** @param identify Returns the stream's caller, or the reason why its token is now refused. It is called only while authentication is on. */
+  /**
+   * @param identify Returns the stream's caller, or the reason why its token is now refused. It is called
+   *   only while authentication is on.
+   */
   constructor(private readonly identify: (access: AccessControl) => Caller | AccessErrorCode) {}
 
-  /** Returns the user who owns the stream's watches, or `undefined` if authentication is off or the login is invalid. */
+  /**
+   * Returns the user who owns the stream's watches, or `undefined` if authentication is off or the login is
+   * invalid.
+   */
   currentUser(access: AccessControl): string | undefined {
     if (!access.state.isEnabled) return undefined;
     const caller = this.#login ?? this.identify(access);
     return typeof caller === "string" ? undefined : caller.user;
   }
 
-  /** Checks that the sender may start to watch all of these ranges, and returns the error code if not. `access` must be as fresh as a linearizable read. */
+  /**
+   * Checks that the sender may start to watch all of these ranges, and returns the error code if not.
+   * `access` must be as fresh as a linearizable read.
+   */
   checkNewWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;
@@ -43,7 +59,10 @@ export class WatchRights {
     return checkReadRanges(access, caller, ranges);
   }
 
-  /** Checks that the sender may still watch all of these ranges, and returns the error code if not. It must be called after each change of users and roles. */
+  /**
+   * Checks that the sender may still watch all of these ranges, and returns the error code if not. It must be
+   * called after each change of users and roles.
+   */
   checkOpenWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     if (!access.state.isEnabled) return undefined;
     // The watches began while authentication was off.
@@ -57,7 +76,9 @@ export class WatchRights {
 /**
  * Updates the login after a password change, so that watches opened with a JSON Web Token stay open.
  *
- * A user who was deleted and created again also has a new `since`, but must not inherit the watches. The two cases can be told apart because re-creating a user takes one auth revision before `since` (to delete the old user) and one after it (to grant a role).
+ * A user who was deleted and created again also has a new `since`, but must not inherit the watches. The two
+ * cases can be told apart because re-creating a user takes one auth revision before `since` (to delete the
+ * old user) and one after it (to grant a role).
  */
 function followPasswordChange(login: WatchLogin, { users, revision }: AuthState): WatchLogin {
   const since = users.get(login.user)?.since;

@@ -12,7 +12,10 @@ interface CatalogEntry {
   /** `undefined` if the manifest can't be read. */
   readonly record: BackupRecord | undefined;
   readonly problem?: Problem | undefined;
-  /** A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote and has not listed yet. */
+  /**
+   * A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote
+   * and has not listed yet.
+   */
   fingerprint?: string | undefined;
   /** The sizes of the blobs, if this process wrote the backup. */
   readonly writtenSizes?: PartSizes;
@@ -29,7 +32,11 @@ interface CatalogViews {
   readonly problems: readonly Problem[];
 }
 
-/** A backup agent's in-memory index of the backups in its target. A manifest is read once, and again only if a listing shows that the backup's blobs changed. So a new backup costs the same number of requests however many others exist. */
+/**
+ * A backup agent's in-memory index of the backups in its target. A manifest is read once, and again only if a
+ * listing shows that the backup's blobs changed. So a new backup costs the same number of requests however
+ * many others exist.
+ */
 export class BackupCatalog {
   readonly #entries = new Map<string, CatalogEntry>();
   #running: RunningCluster | undefined;
@@ -52,7 +59,10 @@ export class BackupCatalog {
     return this.#views.histories;
   }
 
-  /** Like `histories`, but including backups that are encrypted with other keys. Those can reveal an unrelated cluster in the target, or a rollback from before a key rotation. */
+  /**
+   * Like `histories`, but including backups that are encrypted with other keys. Those can reveal an unrelated
+   * cluster in the target, or a rollback from before a key rotation.
+   */
   get historiesOfAllKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
     const others = views.problems.flatMap(({ unverified }) => unverified ?? []);
@@ -63,7 +73,10 @@ export class BackupCatalog {
     ));
   }
 
-  /** The history of the running cluster. Until `setRunningCluster` is called, the history that a restore would choose. */
+  /**
+   * The history of the running cluster. Until `setRunningCluster` is called, the history that a restore would
+   * choose.
+   */
   get ownHistory(): History<BackupRecord> | undefined {
     return this.#views.ownHistory;
   }
@@ -91,7 +104,8 @@ export class BackupCatalog {
   /**
    * Lists the target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Also rereads the backups that the store refused before. A listing may not show that the cause is gone.
+   * @param retriesUnreadable Also rereads the backups that the store refused before. A listing may not show
+   *   that the cause is gone.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */

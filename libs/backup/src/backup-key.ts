@@ -10,10 +10,16 @@ const FILE_BYTES_MAX = 64 * 1024;
 const HEX_KEY = /^[0-9a-f]{64}$/i;
 /** The permission bits of the group and of other users. */
 const GROUP_AND_OTHER_BITS = 0o077;
-/** The forbidden bits for a file owned by root. Its group may read it, because Kubernetes mounts secrets that way for non-root users. */
+/**
+ * The forbidden bits for a file owned by root. Its group may read it, because Kubernetes mounts secrets that
+ * way for non-root users.
+ */
 const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
 
-/** The encryption key of backups: 32 bytes in a file that isn't stored with the backups. It also carries the former keys from before a rotation. */
+/**
+ * The encryption key of backups: 32 bytes in a file that isn't stored with the backups. It also carries the
+ * former keys from before a rotation.
+ */
 export class BackupKey {
   readonly #bytes: Uint8Array;
   /** Identifies the key without revealing it: the beginning of a hash. */
@@ -33,7 +39,8 @@ export class BackupKey {
   }
 
   /**
-   * Reads 32 raw bytes, or lines of 64 hexadecimal digits: first the key for new backups, then former keys. `#` begins a comment.
+   * Reads 32 raw bytes, or lines of 64 hexadecimal digits: first the key for new backups, then former keys.
+   * `#` begins a comment.
    *
    * @throws {KeyFileError} The file is missing, holds something else, or can be read by other users.
    */

@@ -43,7 +43,8 @@ export interface ClusterListing {
 }
 
 /**
- * Lists all backups of a cluster. Merging moves changes from single segments to merged segments, and from there to permanent backups. Listing them in that order misses no change that moves during the listing.
+ * Lists all backups of a cluster. Merging moves changes from single segments to merged segments, and from
+ * there to permanent backups. Listing them in that order misses no change that moves during the listing.
  *
  * @throws {BlobStoreError}
  */
@@ -54,7 +55,8 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
     markersOf(refusal.blob),
   ))
     markersOf(blob.name).push(blob);
-  // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
+  // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs
+  // are lost.
   if (store.hasNoDeleteMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) =>
       markersOf(refusal.blob),
@@ -93,7 +95,11 @@ export async function listSegmentDirectory(
   return { name, markers: [...openMarkers, ...floors], floor, backups };
 }
 
-/** Finds the backups and the unfinished data below a prefix. @throws {BlobStoreError} */
+/**
+ * Finds the backups and the unfinished data below a prefix.
+ *
+ * @throws {BlobStoreError}
+ */
 export async function listBackups(
   store: BlobStore,
   prefix: string,

@@ -48,7 +48,10 @@ export interface RepositoryProgress {
   readonly phase: "write" | "verify";
   /** Stored bytes. */
   readonly bytes: number;
-  /** The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total, so only a caller that knows the source sets it. */
+  /**
+   * The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total, so only a
+   * caller that knows the source sets it.
+   */
   readonly share?: number;
 }
 
@@ -58,7 +61,10 @@ export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly error: BackupCorruptError | BackupFormatError | BackupKeyError | BackupUnreadableError;
   /** The backup's manifest, if that is intact and the problem is in the data. */
   readonly manifest?: B | undefined;
-  /** The manifest of a backup that is encrypted with another key. It can't be authenticated, so it may cause a warning, but never a restore or a removal. */
+  /**
+   * The manifest of a backup that is encrypted with another key. It can't be authenticated, so it may cause a
+   * warning, but never a restore or a removal.
+   */
   readonly unverified?: B | undefined;
 }
 
@@ -66,7 +72,10 @@ export interface RepositoryContents {
   /** All manifests that could be read, including those of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
-  /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
+  /**
+   * The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost
+   * its manifest.
+   */
   readonly unfinished: readonly string[];
   /** The directories that are marked as open for segments, but show no trace of any segment. */
   readonly emptyDirectories?: readonly string[] | undefined;
@@ -74,7 +83,10 @@ export interface RepositoryContents {
 
 /** Options for storing a backup. */
 export interface StorageOptions {
-  /** Skips reading a small backup back, so that it takes only two requests. The caller must verify it later. Implies `awaitsMerge`. */
+  /**
+   * Skips reading a small backup back, so that it takes only two requests. The caller must verify it later.
+   * Implies `awaitsMerge`.
+   */
   readonly isUrgent?: boolean;
   /** The backup will soon be merged and removed, so it goes into a directory of segments. */
   readonly awaitsMerge?: boolean;
@@ -99,14 +111,17 @@ const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
 const ORPHAN_MS = 24 * 60 * 60 * 1000;
 
 /**
- * The backups of one cluster in one store. Each has a blob with its data and one with its manifest, which is written last. So a
- * backup is complete or doesn't exist.
+ * The backups of one cluster in one store. Each has a blob with its data and one with its manifest, which is
+ * written last. So a backup is complete or doesn't exist.
  */
 export class BackupRepository {
   /** May be replaced while no call is running. */
   key: BackupKey | undefined;
   readonly #segmentDirectories: SegmentDirectories;
-  /** The last backup whose write into a directory of segments failed. It is kept because the caller doesn't know the path that `remove` needs. */
+  /**
+   * The last backup whose write into a directory of segments failed. It is kept because the caller doesn't
+   * know the path that `remove` needs.
+   */
   #lastFailedWrite: BackupRef | undefined;
 
   constructor(
@@ -158,7 +173,8 @@ export class BackupRepository {
     const { id, path } = head;
     const key = keyOfBackup({ id, encryption }, this.key);
     const reportWritten = (): void => progress({ phase: "write", bytes: counted.bytes });
-    // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
+    // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a
+    // standstill.
     const counted: HashingStream = new HashingStream(
       encodeData({ id, key }, withProgress(chunks, reportWritten)),
       reportWritten,
@@ -191,9 +207,11 @@ export class BackupRepository {
   }
 
   /**
-   * Lists all backups, ordered by history. `covered` has the segments that were merged and wait for removal. The other fields leave those out.
+   * Lists all backups, ordered by history. `covered` has the segments that were merged and wait for removal.
+   * The other fields leave those out.
    *
-   * @param wantsTimestamps Chooses the manifests that keep all their timestamps. Those of a month of continuous backup take hundreds of MiB. By default all are kept.
+   * @param wantsTimestamps Chooses the manifests that keep all their timestamps. Those of a month of
+   *   continuous backup take hundreds of MiB. By default all are kept.
    * @throws {BlobStoreError}
    */
   async list(wantsTimestamps: WantsTimestamps = () => true): Promise<
@@ -219,8 +237,9 @@ export class BackupRepository {
   }
 
   /**
-   * Lists the store, and reads the backups that the caller doesn't know. If one has vanished meanwhile, a backup that the listing lacks may
-   * have replaced it. So the store is then listed again. Otherwise a chain would seem to end there.
+   * Lists the store, and reads the backups that the caller doesn't know. If one has vanished meanwhile, a
+   * backup that the listing lacks may have replaced it. So the store is then listed again. Otherwise a chain
+   * would seem to end there.
    *
    * @returns `listing` has all backups, the known ones too.
    * @throws {BlobStoreError}
@@ -258,7 +277,11 @@ export class BackupRepository {
     }
   }
 
-  /** Whether a backup has a manifest that can be used. @throws {BlobStoreError} */
+  /**
+   * Whether a backup has a manifest that can be used.
+   *
+   * @throws {BlobStoreError}
+   */
   async has(backup: BackupRef): Promise<boolean> {
     try {
       await this.#readManifest(backup);
@@ -292,8 +315,8 @@ export class BackupRepository {
   }
 
   /**
-   * The chunks of a backup, in order. Each was checked, but the backup is complete only if this ends without an error. Don't use
-   * the data before.
+   * The chunks of a backup, in order. Each was checked, but the backup is complete only if this ends without
+   * an error. Don't use the data before.
    *
    * @param fetched From {@link fetch}. Default: the data are fetched while they are read.
    * @throws {BackupCorruptError}
@@ -338,7 +361,11 @@ export class BackupRepository {
     return chunks;
   }
 
-  /** Reads and checks the whole backup. @throws As {@link read}. */
+  /**
+   * Reads and checks the whole backup.
+   *
+   * @throws As {@link read}.
+   */
   async verify(manifest: BackupRecord, progress?: (bytes: number) => void): Promise<void> {
     for await (const _chunk of this.read(manifest, progress));
   }

@@ -25,7 +25,10 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /** The last log index of the backup with which the restore ends, or of the segment if that backup is a merged one. */
+  /**
+   * The last log index of the backup with which the restore ends, or of the segment if that backup is a
+   * merged one.
+   */
   readonly index: number;
   /** An id that selects this backup or segment again, even after a merge. */
   readonly id: string;
@@ -38,11 +41,14 @@ export interface RestorePoint extends BackupChain {
   /** The revision was written at this time or before, in milliseconds since 1970. */
   readonly time: number;
   /**
-   * For a target time: the next known revision after it. The revisions between the two may have been written before or after that
-   * time. `undefined`: no backup covers the time.
+   * For a target time: the next known revision after it. The revisions between the two may have been written
+   * before or after that time. `undefined`: no backup covers the time.
    */
   readonly next: RevisionTimestamp | undefined;
-  /** For a target time: `revision` was read from a member without a leader, so the cluster may have had a later one at `time`. */
+  /**
+   * For a target time: `revision` was read from a member without a leader, so the cluster may have had a
+   * later one at `time`.
+   */
   readonly isLeaderless?: boolean | undefined;
 }
 
@@ -51,15 +57,18 @@ export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
   readonly link: BackupLink<B>;
 }
 
-/** How far a segment's time may be from the time in the id that selects it. The agent's next segment may cover a manual backup, whose id must then still select a segment. */
+/**
+ * How far a segment's time may be from the time in the id that selects it. The agent's next segment may cover
+ * a manual backup, whose id must then still select a segment.
+ */
 export const SEGMENT_MATCH_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const SPANS_SHOWN_MAX = 8;
 
 /**
- * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the
- * target.
+ * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup
+ * that is nearest to the target.
  *
  * @param manifests Of one history, oldest first. `planRestore` chooses it.
  * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
@@ -81,7 +90,11 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
   };
 }
 
-/** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
+/**
+ * The chain that ends with this backup.
+ *
+ * @throws {NoSuchBackupError} The backup or a part of its chain is missing.
+ */
 export function requireChain<B extends BackupRecord>(backups: readonly B[], id: string): BackupChain<B> {
   const chain = findChain(backups, id);
   if (chain === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
@@ -89,7 +102,8 @@ export function requireChain<B extends BackupRecord>(backups: readonly B[], id: 
 }
 
 /**
- * Returns the chain that ends with this backup, or `undefined` if there is no such backup. A segment's id stays valid after a merge, if `backups` include their timestamps.
+ * Returns the chain that ends with this backup, or `undefined` if there is no such backup. A segment's id
+ * stays valid after a merge, if `backups` include their timestamps.
  *
  * @throws {NoSuchBackupError} A part of the chain is missing.
  */
@@ -128,7 +142,11 @@ function chainToMergedSegment<B extends BackupRecord>(
   return end && chainToEnd(backups, end, revision);
 }
 
-/** All states with which a restore can end, oldest first. @param backups Of one history. */
+/**
+ * All states with which a restore can end, oldest first.
+ *
+ * @param backups Of one history.
+ */
 export function restorableEnds<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
   return [...chainLinksById(backups).values()]
     .flatMap(restorableEndsOfLink)
@@ -150,7 +168,8 @@ function endsReaching<B extends BackupRecord>(
     const { backup } = link;
     if (revision > backup.revision || revision < Math.min(baseRevisionOf(link), backup.revision)) return [];
     const ends = restorableEndsOfLink(link);
-    // The last revision of a backup is always available. A full backup also has the earlier ones that aren't compacted.
+    // The last revision of a backup is always available. A full backup also has the earlier ones that aren't
+    // compacted.
     return ends.filter(
       (end, position) =>
         end.revision === revision ||
@@ -178,7 +197,10 @@ export function chainToEnd<B extends BackupRecord>(
   };
 }
 
-/** Returns the id under which a list shows the end of this chain. A point inside a backup is in no list, and keeps its own id. */
+/**
+ * Returns the id under which a list shows the end of this chain. A point inside a backup is in no list, and
+ * keeps its own id.
+ */
 export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
   const last = chain.at(-1)!;
   return id === idOfEnd(endOf(last)) ? last.id : id;
@@ -211,7 +233,9 @@ export function chainLinksById<B extends BackupRecord>(
   return new Map(completeLinks.map((link) => [link.backup.id, link]));
 }
 
-/** @returns `undefined` if the parent is missing, or if its hash, revision or cluster isn't the expected one. */
+/**
+ * @returns `undefined` if the parent is missing, or if its hash, revision or cluster isn't the expected one.
+ */
 function findParent<B extends BackupRecord>(byId: ReadonlyMap<string, B>, backup: B): B | undefined {
   const { parent, sinceRevision, clusterId } = backup;
   const before = parent && byId.get(parent.id);
@@ -226,7 +250,11 @@ function linkToChain<B extends BackupRecord>(last: BackupLink<B>): readonly B[] 
   return chain.reverse();
 }
 
-/** Chooses the chain for a revision. Among the backups that end at the revision, it takes the last one made by `time`. If there is none, it takes the first that contains the revision. Among backups of the same state, the shortest chain wins. */
+/**
+ * Chooses the chain for a revision. Among the backups that end at the revision, it takes the last one made by
+ * `time`. If there is none, it takes the first that contains the revision. Among backups of the same state,
+ * the shortest chain wins.
+ */
 function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
@@ -269,14 +297,20 @@ function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
   );
 }
 
-/** The revision after which a backup has changes that can be restored. A full backup has them since its compact revision. */
+/**
+ * The revision after which a backup has changes that can be restored. A full backup has them since its
+ * compact revision.
+ */
 function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
   const { kind, compactRevision, sinceRevision } = backup;
   if (oldestBase !== undefined) return Math.max(sinceRevision, oldestBase.revision);
   return kind === "full" ? compactRevision : Math.max(sinceRevision, compactRevision);
 }
 
-/** Describes the revisions that can be restored. Adjacent ranges are joined, because the backups of a year have tens of thousands. */
+/**
+ * Describes the revisions that can be restored. Adjacent ranges are joined, because the backups of a year
+ * have tens of thousands.
+ */
 function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const spans: { from: number; to: number }[] = [];
   for (const span of links

@@ -1,9 +1,14 @@
 /**
- * Detects whether a cluster still has the log entries of a backup, even after it has compacted the revisions of that time.
+ * Detects whether a cluster still has the log entries of a backup, even after it has compacted the revisions
+ * of that time.
  *
- * A member's data can be rolled back to an old copy only while the member is down. So each member keeps a list of its process starts beside its data, each with a nonce and the last log index at that time. A backup records the current start of each running member. A member still has the backup's entries if its list has that start, and no later start with a shorter log.
+ * A member's data can be rolled back to an old copy only while the member is down. So each member keeps a
+ * list of its process starts beside its data, each with a nonce and the last log index at that time. A backup
+ * records the current start of each running member. A member still has the backup's entries if its list has
+ * that start, and no later start with a shorter log.
  *
- * Terms and incarnations can't show this, because an old copy reuses them. Times can't either, because clocks jump.
+ * Terms and incarnations can't show this, because an old copy reuses them. Times can't either, because clocks
+ * jump.
  */
 import * as z from "zod";
 
@@ -26,14 +31,18 @@ export interface ObservedState {
 
 const STARTS_MAX = 32;
 
-/** Adds a start to a member's list. A start that is missing from the list may have been a rollback, so the list then begins again. */
+/**
+ * Adds a start to a member's list. A start that is missing from the list may have been a rollback, so the
+ * list then begins again.
+ */
 export function appendStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
   const isNext = starts.at(-1)?.incarnation === start.incarnation - 1;
   return [...(isNext ? starts : []), start].slice(-STARTS_MAX);
 }
 
 /**
- * Whether the cluster has kept the entries of a state. A single member may lack them without a rollback of the cluster, because it lagged.
+ * Whether the cluster has kept the entries of a state. A single member may lack them without a rollback of
+ * the cluster, because it lagged.
  *
  * @param startsByMember The start lists of the members that respond, by their ids in hexadecimal.
  * @returns `undefined` if the lists prove neither.

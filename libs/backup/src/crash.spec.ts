@@ -8,7 +8,10 @@ import { requireChain } from "./chain";
 import type { Manifest } from "./manifest";
 import { sampleEnd, sampleHead, NOON } from "../testing/sample-backups";
 
-/** Simulates a process that dies after some file system calls. Later calls don't happen, including those that clean up. */
+/**
+ * Simulates a process that dies after some file system calls. Later calls don't happen, including those that
+ * clean up.
+ */
 const life = { steps: Infinity };
 
 jest.mock("node:fs/promises", () => {

@@ -134,8 +134,8 @@ async function decompressFrame(
 }
 
 /**
- * Decodes the chunks of a file. Each is returned after its frame was checked. The data is complete only if this ends without an
- * error.
+ * Decodes the chunks of a file. Each is returned after its frame was checked. The data is complete only if
+ * this ends without an error.
  *
  * @throws {BackupCorruptError} Data is missing, changed, or was added.
  * @throws {BackupKeyError} The data is encrypted and there is no key, or the reverse.
@@ -215,7 +215,9 @@ async function readHead(
   return { head: Buffer.concat([start, name]), salt };
 }
 
-/** Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must pass in order. */
+/**
+ * Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must pass in order.
+ */
 class Sealer {
   readonly #headHash: Buffer;
   #chainHash: Buffer;
@@ -297,7 +299,9 @@ class Sealer {
   }
 }
 
-/** The number of the frame. Other files use the same nonces, which is safe because each file has its own key. */
+/**
+ * The number of the frame. Other files use the same nonces, which is safe because each file has its own key.
+ */
 function nonce(number: bigint): Buffer {
   const bytes = Buffer.alloc(12);
   bytes.writeBigUInt64BE(number, 4);

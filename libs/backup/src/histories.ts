@@ -1,14 +1,19 @@
 /**
- * Groups the backups of one cluster name into histories. Restore, recovery, undo, listing and retention all use this one function.
+ * Groups the backups of one cluster name into histories. Restore, recovery, undo, listing and retention all
+ * use this one function.
  *
- * A cluster name is not enough to tell which backups belong together. Two clusters may share it, a member may have started again on an empty disk, and a cluster may have been rolled back to an old copy of its data and reused revisions. Revisions order backups only within one history, and clocks can't be trusted.
+ * A cluster name is not enough to tell which backups belong together. Two clusters may share it, a member may
+ * have started again on an empty disk, and a cluster may have been rolled back to an old copy of its data and
+ * reused revisions. Revisions order backups only within one history, and clocks can't be trusted.
  *
  * So each backup records its cluster and its branch. The terms:
  *
- * - lineage: the identity of a cluster, with those of the clusters that it came from (see `@quorate/lineage`).
+ * - lineage: the identity of a cluster, with those of the clusters that it came from (see
+ *   `@quorate/lineage`).
  * - branch: the time of a cluster between two rollbacks. Every rollback begins a new branch.
  * - history: the backups of one branch, after those that it inherits from its source.
- * - source, fork: the history that another one began from, by a rollback, a recovery or a restore, and the last point that the two share.
+ * - source, fork: the history that another one began from, by a rollback, a recovery or a restore, and the
+ *   last point that the two share.
  * - predecessor: a history that another one was started to replace.
  * - rival: a history that ran at the same time as another one, and was never replaced.
  */
@@ -32,7 +37,10 @@ import {
 } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
-  /** The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the number of rollbacks, if any. */
+  /**
+   * The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the
+   * number of rollbacks, if any.
+   */
   readonly id: string;
   readonly lineage: Lineage;
   /** The branch. Its `since` is `Infinity` before the first backup. */
@@ -47,7 +55,10 @@ export interface History<B extends BackupRecord> {
   readonly predecessors: ReadonlySet<History<B>>;
   /** Whether another history has replaced this one. If not, its cluster may still be running. */
   readonly isReplaced: boolean;
-  /** The histories that ran at the same time as this one, and were never replaced. Only an operator can choose between them. */
+  /**
+   * The histories that ran at the same time as this one, and were never replaced. Only an operator can choose
+   * between them.
+   */
   readonly concurrentHistories: readonly History<B>[];
 }
 
@@ -61,7 +72,11 @@ type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof Histor
 
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
-/** Groups backups into histories. The last one is the one to restore. A history comes after its predecessors, because the agent of an abandoned site may go on making backups. Where that gives no order, the time of the last backup decides. */
+/**
+ * Groups backups into histories. The last one is the one to restore. A history comes after its predecessors,
+ * because the agent of an abandoned site may go on making backups. Where that gives no order, the time of the
+ * last backup decides.
+ */
 export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   running?: RunningCluster,
@@ -147,7 +162,11 @@ interface HistoryKey {
   readonly branch: Branch;
 }
 
-/** Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is lost, it uses the manifest's label or the other backups of the chain. Failing that, it assumes the first branch. */
+/**
+ * Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is
+ * lost, it uses the manifest's label or the other backups of the chain. Failing that, it assumes the first
+ * branch.
+ */
 function historyKeyResolver(
   sorted: readonly BackupRecord[],
   running?: RunningCluster,
@@ -192,7 +211,8 @@ function newHistory<B extends BackupRecord>(
 /**
  * Links a history to its source, and adds the backups that it inherits.
  *
- * @param visited Also stops at a cycle, as between two clusters of which each was once kept in place of the other.
+ * @param visited Also stops at a cycle, as between two clusters of which each was once kept in place of the
+ *   other.
  */
 function inheritFromSource<B extends BackupRecord>(
   history: MutableHistory<B>,
@@ -218,7 +238,10 @@ function inheritFromSource<B extends BackupRecord>(
   history.backups = [...shared, ...history.ownBackups];
 }
 
-/** Yields the histories from which this one may have forked, the nearest first. A more distant one is used if the nearer ones have no backups left. */
+/**
+ * Yields the histories from which this one may have forked, the nearest first. A more distant one is used if
+ * the nearer ones have no backups left.
+ */
 function* sourcesOf<B extends BackupRecord>(
   { lineage, branch, ownBackups: made }: MutableHistory<B>,
   all: MutableHistory<B>[],
@@ -259,7 +282,10 @@ function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRe
   );
 }
 
-/** Whether `successor` really has replaced `other`. A recovery always has, because the operator intended that. A restore or an old disk may instead start a copy, while the original keeps running. */
+/**
+ * Whether `successor` really has replaced `other`. A recovery always has, because the operator intended that.
+ * A restore or an old disk may instead start a copy, while the original keeps running.
+ */
 function replaces(
   successor: History<BackupRecord>,
   other: History<BackupRecord>,

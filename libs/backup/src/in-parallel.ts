@@ -1,7 +1,12 @@
-/** The maximum number of concurrent requests. They run in parallel because a remote store has a high latency. */
+/**
+ * The maximum number of concurrent requests. They run in parallel because a remote store has a high latency.
+ */
 export const CONCURRENT_REQUESTS_MAX = 16;
 
-/** Does `work` for several items at once. After a failure it starts no further one, and throws when the others have ended. */
+/**
+ * Does `work` for several items at once. After a failure it starts no further one, and throws when the others
+ * have ended.
+ */
 export async function inParallel<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   const failures: unknown[] = [];

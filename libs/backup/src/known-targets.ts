@@ -1,6 +1,6 @@
 /**
- * Tells whether a target has lost its backups, as when its share is not mounted. Such a target looks like a new one, so the members
- * remember two full backups of each target.
+ * Tells whether a target has lost its backups, as when its share is not mounted. Such a target looks like a
+ * new one, so the members remember two full backups of each target.
  */
 import * as z from "zod";
 import { isBackupId, parseBackupId } from "./manifest";
@@ -25,12 +25,18 @@ export type TargetAccess = Omit<KnownTarget, "fulls">;
 /** The name of every agent without `--name`. It therefore doesn't identify a machine. */
 export const DEFAULT_AGENT_NAME = "backup-agent";
 
-/** Whether an address is the same store on every machine. A path may be a share, or a directory that each machine has for itself. */
+/**
+ * Whether an address is the same store on every machine. A path may be a share, or a directory that each
+ * machine has for itself.
+ */
 export function isRemoteTarget(address: string): boolean {
   return address.startsWith("s3://");
 }
 
-/** Whether `user` must find the backups that were seen in `known`. An explicit agent name takes precedence over the host name, which changes with each new container. */
+/**
+ * Whether `user` must find the backups that were seen in `known`. An explicit agent name takes precedence
+ * over the host name, which changes with each new container.
+ */
 export function isSameTarget(known: TargetAccess, user: TargetAccess): boolean {
   if (known.target !== user.target) return false;
   if (isRemoteTarget(user.target)) return true;
@@ -44,7 +50,11 @@ export function fullsToRemember(ids: readonly string[]): string[] {
   return fullIds.filter((_, index) => index === 0 || index === fullIds.length - 1);
 }
 
-/** Whether a target has lost its backups. Retention removes a full backup only after a later one was made. So a target is intact if it has one of the known full backups, or a later one. Older ones don't count: they may lie on the disk below a mount point. */
+/**
+ * Whether a target has lost its backups. Retention removes a full backup only after a later one was made. So
+ * a target is intact if it has one of the known full backups, or a later one. Older ones don't count: they
+ * may lie on the disk below a mount point.
+ */
 export function hasLostBackups(knownFulls: readonly string[], ids: readonly string[]): boolean {
   const newest = parseBackupId(knownFulls.at(-1) ?? "") ?? { time: -Infinity, revision: 0 };
   return !ids.filter(isFull).some((id) => {

@@ -16,9 +16,14 @@ export interface ForkPoint {
 export interface Branch {
   /** How often agents have found the cluster rolled back before. */
   readonly rollbacks: number;
-  /** The time of its first backup, in milliseconds since 1970. It stays known after that backup was removed. */
+  /**
+   * The time of its first backup, in milliseconds since 1970. It stays known after that backup was removed.
+   */
   readonly since: number;
-  /** Its own fork, then those of the branches that it continues. Empty if no backup could be proven to be shared. */
+  /**
+   * Its own fork, then those of the branches that it continues. Empty if no backup could be proven to be
+   * shared.
+   */
   readonly forks: readonly ForkPoint[];
 }
 
@@ -26,11 +31,19 @@ export interface Branch {
 export interface BackupLineage {
   readonly lineage?: Lineage | undefined;
   readonly branch?: Branch | undefined;
-  /** A hash of the events of its last revision. A cluster with other events at that revision doesn't continue this backup. */
+  /**
+   * A hash of the events of its last revision. A cluster with other events at that revision doesn't continue
+   * this backup.
+   */
   readonly endDigest?: string | undefined;
-  /** The number of keys at the end of the backup, shown to an operator who must choose a history. The manifest's `keys` is set only in a full backup. */
+  /**
+   * The number of keys at the end of the backup, shown to an operator who must choose a history. The
+   * manifest's `keys` is set only in a full backup.
+   */
   readonly keyCount?: number | undefined;
-  /** No quorum has confirmed its state. So the cluster may have had later revisions at the time of the backup. */
+  /**
+   * No quorum has confirmed its state. So the cluster may have had later revisions at the time of the backup.
+   */
   readonly isLeaderless?: boolean | undefined;
   /** The voters that were running when it was made: see `continuity.ts`. */
   readonly starts?: readonly MemberStart[] | undefined;
@@ -66,7 +79,10 @@ const lineage = z.object({
     .optional(),
 });
 
-/** The schemas of the history fields, as a manifest stores them. The lineage's cluster id is the manifest's own `clusterId`. */
+/**
+ * The schemas of the history fields, as a manifest stores them. The lineage's cluster id is the manifest's
+ * own `clusterId`.
+ */
 export const HISTORY_FIELDS = {
   lineage: lineage.optional(),
   branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),

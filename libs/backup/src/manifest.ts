@@ -31,7 +31,9 @@ export interface StreamPosition {
 export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
   readonly id: string;
   readonly kind: BackupKind;
-  /** The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none. */
+  /**
+   * The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none.
+   */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
   readonly stream?: StreamPosition | undefined;
   readonly cluster: string;
@@ -59,10 +61,15 @@ export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount">
   readonly rowBytes: number;
   /** The number of existing keys; 0 in an incremental backup, which doesn't have all of them. */
   readonly keys: number;
-  /** HashKV of the member at `revision`; `undefined` if it wasn't requested or the member didn't return it. */
+  /**
+   * HashKV of the member at `revision`; `undefined` if it wasn't requested or the member didn't return it.
+   */
   readonly hashKv:
     { readonly hash: number; readonly revision: number; readonly compactRevision: number } | undefined;
-  /** Timestamps that say which revision was the newest at certain times, oldest first. A restore to a time needs them. */
+  /**
+   * Timestamps that say which revision was the newest at certain times, oldest first. A restore to a time
+   * needs them.
+   */
   readonly marks: readonly RevisionTimestamp[];
 }
 
@@ -75,14 +82,23 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
   /** Only in format 2. */
   readonly label?: HistoryLabel | undefined;
-  /** Its directory below that of the cluster, if that isn't named by its id. This is not stored, so a backup may be moved. */
+  /**
+   * Its directory below that of the cluster, if that isn't named by its id. This is not stored, so a backup
+   * may be moved.
+   */
   readonly path?: string | undefined;
 }
 
-/** Decides whether a manifest gets all of its `count` timestamps. The manifest that it receives has only the {@link coarseTimestamps}. */
+/**
+ * Decides whether a manifest gets all of its `count` timestamps. The manifest that it receives has only the
+ * {@link coarseTimestamps}.
+ */
 export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
-/** The part of a manifest that an agent keeps in memory for all backups. The many timestamps stay in the store. */
+/**
+ * The part of a manifest that an agent keeps in memory for all backups. The many timestamps stay in the
+ * store.
+ */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
 export const CLUSTER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
@@ -134,7 +150,11 @@ const schema = z.strictObject({
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
 
-/** Makes the id of a new backup. Ids sort by time and contain the kind. @param random 8 hexadecimal digits. */
+/**
+ * Makes the id of a new backup. Ids sort by time and contain the kind.
+ *
+ * @param random 8 hexadecimal digits.
+ */
 export function backupId(kind: BackupKind, createdAt: number, revision: number, random: string): string {
   const time = new Date(createdAt)
     .toISOString()
@@ -150,7 +170,9 @@ export function parseBackupId(
   return isBackupId(text) ? { time: parseTimeOfName(text), revision: Number(text.split("-")[1]) } : undefined;
 }
 
-/** Parses the time at the start of a backup id or of a segment directory's name, in milliseconds since 1970. */
+/**
+ * Parses the time at the start of a backup id or of a segment directory's name, in milliseconds since 1970.
+ */
 export function parseTimeOfName(name: string): number {
   return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }
@@ -161,7 +183,8 @@ export function isBackupId(text: string): boolean {
 }
 
 /**
- * Encodes a manifest as JSON, followed by a line that authenticates it: a hash, or an HMAC for an encrypted backup.
+ * Encodes a manifest as JSON, followed by a line that authenticates it: a hash, or an HMAC for an encrypted
+ * backup.
  *
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
@@ -206,7 +229,11 @@ export function decodeManifest(
     : manifest;
 }
 
-/** Returns the one of `keys` with which a backup was encrypted. @throws {BackupKeyError} It is none of them. */
+/**
+ * Returns the one of `keys` with which a backup was encrypted.
+ *
+ * @throws {BackupKeyError} It is none of them.
+ */
 export function keyOfBackup(
   { id, encryption }: Pick<Manifest, "id" | "encryption">,
   keys: BackupKey | undefined,

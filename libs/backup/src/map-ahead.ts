@@ -1,6 +1,6 @@
 /**
- * Yields the result of `work` for each item, in order. The work on the next items goes on while the reader uses a result. A failure, also
- * of `items`, is thrown only after all results before it.
+ * Yields the result of `work` for each item, in order. The work on the next items goes on while the reader
+ * uses a result. A failure, also of `items`, is thrown only after all results before it.
  *
  * @param aheadMax How many items are begun beyond the one that the reader waits for.
  */
@@ -30,6 +30,7 @@ async function* beginEach<Item, Result>(
 
 /** Wraps a promise in an object, so that an async generator can yield it without awaiting it. */
 function wrapped<Result>(result: Promise<Result>): { readonly result: Promise<Result> } {
-  result.catch(() => undefined); // the reader gets the error when it reaches this result, unless it has stopped reading
+  // The reader gets the error when it reaches this result, unless it has stopped reading.
+  result.catch(() => undefined);
   return { result };
 }

@@ -1,4 +1,7 @@
-/** What a member remembers on behalf of backups: its starts and the known targets. It reports that as JSON with its status. */
+/**
+ * What a member remembers on behalf of backups: its starts and the known targets. It reports that as JSON
+ * with its status.
+ */
 import * as z from "zod";
 import { LOGGED_START } from "./continuity";
 import { KNOWN_TARGET } from "./known-targets";

@@ -3,13 +3,18 @@ import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
 /** The number of segments in a merged backup of each level: about a minute of writes, and then an hour. */
 const SEGMENTS_PER_LEVEL = [60, 3600];
-/** A backup with this many bytes of rows is not merged any further. A restore reads all of its last backup, even if it needs only the first segment. */
+/**
+ * A backup with this many bytes of rows is not merged any further. A restore reads all of its last backup,
+ * even if it needs only the first segment.
+ */
 const MERGED_BYTES = 256 * 1024 * 1024;
 
 /**
- * Returns the next backups to merge into one, in order; none if there is nothing to do. They follow each other without a hole.
+ * Returns the next backups to merge into one, in order; none if there is nothing to do. They follow each
+ * other without a hole.
  *
- * @param backups Oldest first, without covered ones. Leave out those that can't be read: no merge then goes across them.
+ * @param backups Oldest first, without covered ones. Leave out those that can't be read: no merge then goes
+ *   across them.
  */
 export function planMerge<B extends BackupRecord>(backups: readonly B[]): readonly InStream<B>[] {
   const activeStreamId = backups.at(-1)?.stream?.id;
@@ -29,7 +34,10 @@ export function willBeMergedAgain({
   return stream.pieces < SEGMENTS_PER_LEVEL.at(-1)! && rowBytes < MERGED_BYTES;
 }
 
-/** Finds the first run of consecutive backups to merge. Each has fewer than `segmentsMin` segments. Together they have enough, or no further backup can join the run. */
+/**
+ * Finds the first run of consecutive backups to merge. Each has fewer than `segmentsMin` segments. Together
+ * they have enough, or no further backup can join the run.
+ */
 function firstRun<B extends InStream<BackupRecord>>(
   changes: readonly B[],
   segmentsMin: number,

@@ -1,17 +1,26 @@
-/** Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million timestamps, but only those around the restore point matter. For any other backup, the few that `coarseTimestamps` keeps give the same plan. */
+/**
+ * Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million
+ * timestamps, but only those around the restore point matter. For any other backup, the few that
+ * `coarseTimestamps` keeps give the same plan.
+ */
 import { maxOf } from "@quorate/base";
 import { chainLinksById, SEGMENT_MATCH_MS } from "./chain";
 import { parseBackupId, type Manifest } from "./manifest";
 import { unusableBackupIds, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
-/** The tolerance around a target time. It has an extra second, because an id gives its segment's time only to the second. */
+/**
+ * The tolerance around a target time. It has an extra second, because an id gives its segment's time only to
+ * the second.
+ */
 const NEAR_MS = SEGMENT_MATCH_MS + 1000;
 
 /**
- * Returns a predicate for the manifests whose timestamps must be loaded in full. It accepts manifests that have only coarse timestamps.
+ * Returns a predicate for the manifests whose timestamps must be loaded in full. It accepts manifests that
+ * have only coarse timestamps.
  *
- * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new plan.
+ * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new
+ *   plan.
  */
 export function needsTimestamps(
   { target, revisionAtTime }: RestoreRequest,
@@ -40,7 +49,10 @@ export function needsTimestamps(
   };
 }
 
-/** Returns the ids of merged backups whose first segments have lost their full backup. Coarse timestamps don't show where the restorable segments begin. */
+/**
+ * Returns the ids of merged backups whose first segments have lost their full backup. Coarse timestamps don't
+ * show where the restorable segments begin.
+ */
 function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
   const unusableIds = unusableBackupIds(contents);
   const links = contents.histories

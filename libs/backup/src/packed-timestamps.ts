@@ -7,7 +7,11 @@ export interface RevisionTimestamp {
   readonly index?: number;
 }
 
-/** A continuous backup has a timestamp for each second, and a restore reads days of them. So manifests delta-encode each as three small numbers: the differences of time, revision and index from the previous ones. The third is 0 for a timestamp without an index. */
+/**
+ * A continuous backup has a timestamp for each second, and a restore reads days of them. So manifests
+ * delta-encode each as three small numbers: the differences of time, revision and index from the previous
+ * ones. The third is 0 for a timestamp without an index.
+ */
 
 export const NUMBERS_PER_TIMESTAMP = 3;
 
@@ -45,7 +49,10 @@ export function unpackTimestamps(
 
 export const COARSE_TIMESTAMPS_MAX = 6;
 
-/** Decodes only a few timestamps: the first and the last, the first and the last segment end, and the earliest and the latest by the clock. Decoding all would take 100 MiB, even as short-lived garbage. */
+/**
+ * Decodes only a few timestamps: the first and the last, the first and the last segment end, and the earliest
+ * and the latest by the clock. Decoding all would take 100 MiB, even as short-lived garbage.
+ */
 export function coarseTimestamps(deltas: readonly number[]): RevisionTimestamp[] {
   let time = 0;
   let earliest = Infinity;

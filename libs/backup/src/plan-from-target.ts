@@ -22,7 +22,8 @@ export interface PlannedRestore {
 const SEGMENT_WRITE_MS = 2000;
 
 /**
- * Lists a backup target, and plans a restore from it with {@link planRestore}. Everything that reads backups starts here.
+ * Lists a backup target, and plans a restore from it with {@link planRestore}. Everything that reads backups
+ * starts here.
  *
  * @param request If it is a function, it can choose the history after the target is listed.
  * @throws The errors of `planRestore` and `BackupRepository.list`.
@@ -54,14 +55,16 @@ export async function planFromTarget(
     const mayBeTransient =
       planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
     if (!mayBeTransient || unfinishedBefore !== undefined) throw planOrError;
-    // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer than this request, and are ignored.
+    // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer
+    // than this request, and are ignored.
     unfinishedBefore = unfinished;
     await pause(SEGMENT_WRITE_MS, clock);
   }
 }
 
 /**
- * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
+ * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same
+ * state.
  *
  * @param onProblem Called for each such backup.
  * @throws As `planRestore` does, if no others lead there.
@@ -113,7 +116,10 @@ async function planWithTimestamps(
   }
 }
 
-/** Loads all timestamps of these manifests. It changes them in place, because the histories refer to them. After a failure, a new listing shows what happened to the backup. */
+/**
+ * Loads all timestamps of these manifests. It changes them in place, because the histories refer to them.
+ * After a failure, a new listing shows what happened to the backup.
+ */
 function loadTimestamps(
   repository: Pick<BackupRepository, "find">,
   manifests: readonly Manifest[],

@@ -2,12 +2,15 @@ import type { BackupRepository } from "./backup-repository";
 import { CONCURRENT_REQUESTS_MAX } from "./in-parallel";
 import type { BackupRecord } from "./manifest";
 
-/** The maximum of prefetched bytes in memory. Reading a larger backup takes much longer than its request's latency, so it isn't prefetched. */
+/**
+ * The maximum of prefetched bytes in memory. Reading a larger backup takes much longer than its request's
+ * latency, so it isn't prefetched.
+ */
 const BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Reads the backups of a chain one after the other, and fetches the next small ones meanwhile. Otherwise a restore would wait for the store
- * once for each of hundreds of backups.
+ * Reads the backups of a chain one after the other, and fetches the next small ones meanwhile. Otherwise a
+ * restore would wait for the store once for each of hundreds of backups.
  */
 export class Prefetcher implements Pick<BackupRepository, "read"> {
   readonly #positionsById: ReadonlyMap<string, number>;

@@ -1,4 +1,7 @@
-/** The last backups that agents and members have recorded. With them, the restore planner can detect a target that has lost its newest backups. */
+/**
+ * The last backups that agents and members have recorded. With them, the restore planner can detect a target
+ * that has lost its newest backups.
+ */
 import type { RememberedBackup } from "./restore-doubts";
 
 /** A member's record of the last backup in one target. */
@@ -42,7 +45,10 @@ export function rememberedBackupsAt(
   return [...(fromAgent ? [fromAgent] : []), ...fromMember.flatMap(toRememberedBackups)];
 }
 
-/** Converts a member's record of its last backup. The first result has no history, and so applies to whichever history a command reads, because the target may lack the recorded history altogether. */
+/**
+ * Converts a member's record of its last backup. The first result has no history, and so applies to whichever
+ * history a command reads, because the target may lack the recorded history altogether.
+ */
 export function toRememberedBackups({
   agent,
   cluster,

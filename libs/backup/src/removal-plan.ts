@@ -1,11 +1,17 @@
-/** Decides which backups may be deleted from a target that may hold several histories. Nothing is deleted on a guess. */
+/**
+ * Decides which backups may be deleted from a target that may hold several histories. Nothing is deleted on a
+ * guess.
+ */
 import { isSameCluster, supersedes } from "@quorate/lineage";
 import { chainLinksById } from "./chain";
 import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/** After a copy has run this long, its source is assumed to be gone. A source that is still running makes a backup within minutes of seeing its copy. This time also allows for an outage of its agent. */
+/**
+ * After a copy has run this long, its source is assumed to be gone. A source that is still running makes a
+ * backup within minutes of seeing its copy. This time also allows for an outage of its agent.
+ */
 const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
 /** What is known about a target. */
@@ -26,7 +32,8 @@ export function unusableBackupIds({ problems }: Pick<TargetContents<BackupRecord
 }
 
 /**
- * Returns the backups of a history that its retention policy drops, oldest first. Remove them in the opposite order.
+ * Returns the backups of a history that its retention policy drops, oldest first. Remove them in the opposite
+ * order.
  *
  * @param now Milliseconds since 1970.
  */
@@ -38,14 +45,18 @@ export function planExpiry<B extends BackupRecord>(
 ): B[] {
   const unusableIds = unusableBackupIds(contents);
   const usable = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
-  // An unusable backup must not make a usable one expire. But it may become usable again, for example from an archive storage class, so it still counts for the policy.
+  // An unusable backup must not make a usable one expire. But it may become usable again, for example from an
+  // archive storage class, so it still counts for the policy.
   const kept = new Set(planRetention(usable, policy, now).keep.map(({ backup }) => backup));
   const expired = planRetention(ownHistory.backups, policy, now).drop.filter((backup) => !kept.has(backup));
   const isProtected = protectionPredicate(contents, ownHistory, unusableIds);
   return withoutNeededParents(contents, new Set(expired.filter((backup) => !isProtected(backup))));
 }
 
-/** Returns the backups to delete when an operator discards some histories, oldest first. Backups that other histories inherit or need stay. */
+/**
+ * Returns the backups to delete when an operator discards some histories, oldest first. Backups that other
+ * histories inherit or need stay.
+ */
 export function planDiscard<B extends BackupRecord>(
   contents: TargetContents<B>,
   discarded: readonly History<B>[],
@@ -65,7 +76,8 @@ function protectionPredicate<B extends BackupRecord>(
   // A cluster that may still run has a policy of its own for what it shares with this one.
   const possiblyRunning = histories.filter((history) => history !== ownHistory && !history.isReplaced);
   const protectedBackups = new Set(possiblyRunning.flatMap(({ backups }) => backups));
-  // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run, and just have made no backup yet.
+  // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run,
+  // and just have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
     const { lineage, ownBackups: made } = current.source.history;
     const isSourceGone =
@@ -74,7 +86,8 @@ function protectionPredicate<B extends BackupRecord>(
     if (!isSourceGone || ownHistory.ownBackups.length === 0)
       for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
-    // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
+    // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after
+    // each removal.
     for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
     if (supersedes(current.lineage, lineage)) continue;
     const last = [...chainLinksById(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
@@ -96,7 +109,10 @@ function protectionPredicate<B extends BackupRecord>(
     ((backup.lineage ?? backup.label)?.mark === undefined && isClusterIdShared(backup));
 }
 
-/** Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable backups are counted. */
+/**
+ * Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable
+ * backups are counted.
+ */
 function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
   const all = contents.histories.flatMap(({ ownBackups: made }) => made);
   const unusableIds = unusableBackupIds(contents);

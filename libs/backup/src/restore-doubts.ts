@@ -15,7 +15,10 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   })[];
   /** The ids of data without a manifest. */
   readonly unfinished?: readonly string[];
-  /** The names of directories whose segments are missing. Each name begins with the time of its first segment, like a backup id. */
+  /**
+   * The names of directories whose segments are missing. Each name begins with the time of its first segment,
+   * like a backup id.
+   */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
@@ -27,7 +30,10 @@ export interface RememberedBackup {
   readonly cluster?: string | undefined;
   readonly revision: number;
   readonly history?: string | undefined;
-  /** When the backup was made. Only the running agent reports this, so if it is set, no later backup is complete. */
+  /**
+   * When the backup was made. Only the running agent reports this, so if it is set, no later backup is
+   * complete.
+   */
   readonly createdAt?: number | undefined;
 }
 
@@ -41,13 +47,17 @@ export interface RestoreDoubt {
   readonly mayBeTransient?: boolean;
 }
 
-/** A restore to a time may give the state of up to this many milliseconds earlier: agents poll once a second, and responses take time. */
+/**
+ * A restore to a time may give the state of up to this many milliseconds earlier: agents poll once a second,
+ * and responses take time.
+ */
 export const TIME_PRECISION_MS = 2000;
 
 /**
  * Looks for a state after `point`, which is the newest one that `head` can restore.
  *
- * @param isChosen An operator or the running cluster has named the history, so the backups of others don't count.
+ * @param isChosen An operator or the running cluster has named the history, so the backups of others don't
+ *   count.
  */
 export function findEvidenceOfLaterState(
   evidence: TargetEvidence,
@@ -58,7 +68,8 @@ export function findEvidenceOfLaterState(
   const listed = histories.flatMap(({ ownBackups: made }) => made);
   const ids = new Set(listed.map(({ id }) => id));
   const highest = maxOf(listed.map(({ revision }) => revision));
-  // Without its manifest a backup may be of any history. A clock may have been set back, so its revision counts too.
+  // Without its manifest a backup may be of any history. A clock may have been set back, so its revision
+  // counts too.
   const second = Math.floor(point.createdAt / 1000) * 1000;
   const mayBeLater = (id: string): boolean => {
     const { time, revision } = parseBackupId(id)!;
@@ -117,7 +128,10 @@ export function findEvidenceOfLaterState(
   return { highestRevision, why, mayBeTransient: true };
 }
 
-/** Finds a backup of an unrelated cluster among those with another encryption key. A machine that was set up again after losing its disk may have got a new key too. */
+/**
+ * Finds a backup of an unrelated cluster among those with another encryption key. A machine that was set up
+ * again after losing its disk may have got a new key too.
+ */
 function findUnrelatedWithOtherKey(
   { histories, problems }: TargetEvidence,
   head: History<Manifest>,
@@ -130,7 +144,8 @@ function findUnrelatedWithOtherKey(
 }
 
 /**
- * Finds a backup that was made, but isn't in this target. Each machine may have a directory of the same path, or a share isn't mounted.
+ * Finds a backup that was made, but isn't in this target. Each machine may have a directory of the same path,
+ * or a share isn't mounted.
  *
  * @param only The backups of other histories don't count.
  */
@@ -161,7 +176,11 @@ export function findMissingBackup(
   return { why, highestRevision: missing.createdAt === undefined ? Infinity : revision };
 }
 
-/** Says why `point` may not be the state at `time`. @param backups Of one history, oldest first. */
+/**
+ * Says why `point` may not be the state at `time`.
+ *
+ * @param backups Of one history, oldest first.
+ */
 export function explainTimeAmbiguity(
   backups: readonly Manifest[],
   point: RestorePoint,
@@ -181,7 +200,10 @@ export function explainTimeAmbiguity(
   return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${next.revision} between ${formatTime(point.time)} and ${formatTime(next.time)}`;
 }
 
-/** The histories that neither came before this one nor after it. One of them is the real cluster if this one began on an emptied disk. */
+/**
+ * The histories that neither came before this one nor after it. One of them is the real cluster if this one
+ * began on an emptied disk.
+ */
 export function unrelatedHistories<H extends History<BackupRecord>>(chosen: H, histories: readonly H[]): H[] {
   return histories.filter(
     (other) => other !== chosen && !chosen.predecessors.has(other) && !other.predecessors.has(chosen),

@@ -1,4 +1,8 @@
-/** The restore planner. It chooses the history and the backups that give exactly the requested state. If there is any evidence of a later or different state, it refuses, and lists the states that an operator may choose instead. */
+/**
+ * The restore planner. It chooses the history and the backups that give exactly the requested state. If there
+ * is any evidence of a later or different state, it refuses, and lists the states that an operator may choose
+ * instead.
+ */
 import { findAncestor, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lineage";
 import {
   chainTo,
@@ -29,7 +33,9 @@ export interface RestoreRequest {
   readonly target: RestoreTarget | { readonly backup: string };
   /** The id of a history. Only this history and its predecessors are then read. */
   readonly history?: string | undefined;
-  /** The revision that the running cluster knows for the target time. It is used if the backups can't tell. */
+  /**
+   * The revision that the running cluster knows for the target time. It is used if the backups can't tell.
+   */
   readonly revisionAtTime?: number | undefined;
 }
 
@@ -196,7 +202,10 @@ function refuseConcurrentHistories(
     );
 }
 
-/** Whether `other` may have had other data at a revision of `history`. Two copies of one cluster share what they both inherit. */
+/**
+ * Whether `other` may have had other data at a revision of `history`. Two copies of one cluster share what
+ * they both inherit.
+ */
 function mayDifferAt(other: History<Manifest>, history: History<Manifest>, revision: number): boolean {
   const reached = other.ownBackups.at(-1)?.revision ?? 0;
   return (
@@ -231,7 +240,10 @@ export function findHistory(histories: readonly History<Manifest>[], id: string)
   return match;
 }
 
-/** Returns a cluster's current history: its last branch. `undefined` if it has no backups, or if concurrent histories share its identity. */
+/**
+ * Returns a cluster's current history: its last branch. `undefined` if it has no backups, or if concurrent
+ * histories share its identity.
+ */
 export function historyOfCluster(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity,
@@ -242,7 +254,9 @@ export function historyOfCluster(
     : own.at(-1);
 }
 
-/** Returns the origin that the restored cluster must record, so that its own backups continue this history. */
+/**
+ * Returns the origin that the restored cluster must record, so that its own backups continue this history.
+ */
 export function originOf({ history: { lineage, branch }, point: { index, revision } }: RestorePlan): Origin {
   return { clusterId: lineage.clusterId, mark: lineage.mark, rollbacks: branch.rollbacks, index, revision };
 }
@@ -253,7 +267,8 @@ function planNamedBackup(scope: readonly History<Manifest>[], id: string): Resto
     const chain = findChain(exact.length > 0 ? chainCandidates(scope) : history.ownBackups, id);
     return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
   });
-  // The id of a merged segment is matched only by its time and its revision, which another cluster may have too.
+  // The id of a merged segment is matched only by its time and its revision, which another cluster may have
+  // too.
   const best = plans.find(({ point }) => point.id === id) ?? plans[0];
   if (best === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
   if (best.point.id === id || plans.length === 1) return best;
@@ -300,7 +315,8 @@ function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>
     if (current.source.history === other) return false;
   if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage))
     return false;
-  // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any of them.
+  // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any
+  // of them.
   const replaced = findAncestor(current.lineage, other.lineage);
   return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
 }
@@ -312,7 +328,10 @@ function startTimeOf({ branch, ownBackups: made, lineage }: History<Manifest>): 
   return Math.min(branch.since, made[0]?.marks[0]?.time ?? Infinity, orderedAt ?? Infinity);
 }
 
-/** Finds the restore point for a time. Before its first timestamp, a history had the data of its fork, without the later writes of its source. */
+/**
+ * Finds the restore point for a time. Before its first timestamp, a history had the data of its fork, without
+ * the later writes of its source.
+ */
 function pointAt(
   { ownBackups: made, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
@@ -328,7 +347,8 @@ function historyOfPoint(histories: readonly History<Manifest>[], { chain }: Rest
 }
 
 /**
- * Replaces the plan's chain if it has an unusable backup and another chain leads to the same state. The id stays the same, because members that are restored on other machines must agree on it.
+ * Replaces the plan's chain if it has an unusable backup and another chain leads to the same state. The id
+ * stays the same, because members that are restored on other machines must agree on it.
  *
  * @param isByRevision A later backup may give the keys of that revision.
  */
@@ -375,7 +395,10 @@ function unlessMissing<T>(find: () => T): T | undefined {
   }
 }
 
-/** Returns a plan for the newest usable state, if there is one. It prefers a state of the first history that is not past `revision`. */
+/**
+ * Returns a plan for the newest usable state, if there is one. It prefers a state of the first history that
+ * is not past `revision`.
+ */
 function planNewestUsable(
   contents: TargetEvidence,
   scope: readonly History<Manifest>[],

@@ -3,11 +3,13 @@ import type { BackupRecord } from "./manifest";
 import { groupByStream } from "./stream";
 
 /**
- * How many backups to keep; 0: none. For example, `daily: 7` keeps the last backup of a day for the last seven days that have one.
- * Periods are in UTC.
+ * How many backups to keep; 0: none. For example, `daily: 7` keeps the last backup of a day for the last
+ * seven days that have one. Periods are in UTC.
  */
 export interface RetentionPolicy {
-  /** The number of newest backups to keep, however old they are. A merged backup counts as all its segments. */
+  /**
+   * The number of newest backups to keep, however old they are. A merged backup counts as all its segments.
+   */
   readonly last: number;
   /** The number of hours. Of a continuous backup, every segment of these hours is kept. */
   readonly hourly: number;
@@ -38,11 +40,12 @@ const PERIODS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => 
 };
 
 /**
- * Decides which backups to remove. The newest backup and the newest full one always stay, and so do the parents of all backups that
- * stay. A backup with a gap in its chain doesn't count for the policy. If all backups have gaps, none is removed, so that an
- * operator can look at them.
+ * Decides which backups to remove. The newest backup and the newest full one always stay, and so do the
+ * parents of all backups that stay. A backup with a gap in its chain doesn't count for the policy. If all
+ * backups have gaps, none is removed, so that an operator can look at them.
  *
- * A backup with a time after `now` stays but doesn't count either: its clock was ahead, or this one is behind.
+ * A backup with a time after `now` stays but doesn't count either: its clock was ahead, or this one is
+ * behind.
  *
  * @param backups Of one history, oldest first.
  * @param now Milliseconds since 1970.
@@ -87,7 +90,8 @@ export function planRetention<B extends BackupRecord>(
       const name = nameOf(backup.createdAt);
       if (seen.has(name) || seen.size >= policy[period]) continue;
       seen.add(name);
-      // Of a stream, a period's full backup is kept if it has one. The segments after it may be just as large, and slow down each listing.
+      // Of a stream, a period's full backup is kept if it has one. The segments after it may be just as
+      // large, and slow down each listing.
       const full =
         backup.stream && fulls.find((candidate) => candidate.stream && nameOf(candidate.createdAt) === name);
       keep(full ?? backup, period);
@@ -107,7 +111,10 @@ export function planRetention<B extends BackupRecord>(
   };
 }
 
-/** Returns the backups that a restore to any time since `start` needs. Those after a gap stay too: a listing may have missed a backup, and the newest segments may be waiting for their full backup. */
+/**
+ * Returns the backups that a restore to any time since `start` needs. Those after a gap stay too: a listing
+ * may have missed a backup, and the newest segments may be waiting for their full backup.
+ */
 function streamedSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
   return groupByStream(backups).flatMap((stream) => {
     if (stream.every(({ createdAt }) => createdAt < start)) return [];

@@ -1,9 +1,15 @@
 /**
  * Keeps the backups that wait for a merge from slowing down listings.
  *
- * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete marker in the range of a listing. Merged segments leave 173,000 of them a day. So such backups lie in directories, each with about an hour of writes. Only one process writes into a directory, and it numbers the backups. After a removal it writes a floor marker there, and listings start at that number. An empty directory is closed, and never listed again. `backup-names.ts` has the names.
+ * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete
+ * marker in the range of a listing. Merged segments leave 173,000 of them a day. So such backups lie in
+ * directories, each with about an hour of writes. Only one process writes into a directory, and it numbers
+ * the backups. After a removal it writes a floor marker there, and listings start at that number. An empty
+ * directory is closed, and never listed again. `backup-names.ts` has the names.
  *
- * Listings could also start after the last merged backup, without any marker blobs. But they would miss what lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a segment that can't be merged only holds back the floor of its own directory.
+ * Listings could also start after the last merged backup, without any marker blobs. But they would miss what
+ * lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a
+ * segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import {
@@ -23,7 +29,10 @@ import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import type { BackupHead } from "./manifest";
 
-/** The kind of a directory. Merged backups live longer than single segments, so they have directories of their own. */
+/**
+ * The kind of a directory. Merged backups live longer than single segments, so they have directories of their
+ * own.
+ */
 type DirectoryKind = "single" | "merged";
 
 /** A directory into which this process writes. */
@@ -37,18 +46,30 @@ interface OwnDirectory {
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
-/** After a failed write, a directory with at least this many segments is abandoned for a new one. Unfinished data may stay for a day, and would hold back its floor. */
+/**
+ * After a failed write, a directory with at least this many segments is abandoned for a new one. Unfinished
+ * data may stay for a day, and would hold back its floor.
+ */
 const ABANDON_SEGMENTS_MIN = 60;
-/** The names of the marker blobs of an open directory. There are two, so that the loss of one hides no backup. */
+/**
+ * The names of the marker blobs of an open directory. There are two, so that the loss of one hides no backup.
+ */
 const OPEN_MARKERS = ["1", "2"];
-/** An empty directory is closed after `ms` without a change, and only when `rounds` calls of `updateMarkers` have found it so. Agents call that at most once a minute, so by then its writer has seen it empty and abandoned it. Time alone is not enough, because clocks jump. */
+/**
+ * An empty directory is closed after `ms` without a change, and only when `rounds` calls of `updateMarkers`
+ * have found it so. Agents call that at most once a minute, so by then its writer has seen it empty and
+ * abandoned it. Time alone is not enough, because clocks jump.
+ */
 const CLOSE_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class SegmentDirectories {
   readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
-  /** The directories of the last listing. `remaining` has the paths of their backups that this process hasn't removed since. */
+  /**
+   * The directories of the last listing. `remaining` has the paths of their backups that this process hasn't
+   * removed since.
+   */
   #listed = new Map<
     string,
     { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
@@ -61,7 +82,11 @@ export class SegmentDirectories {
     private readonly store: BlobStore,
   ) {}
 
-  /** Lists all backups of the cluster. @throws {BlobStoreError} */
+  /**
+   * Lists all backups of the cluster.
+   *
+   * @throws {BlobStoreError}
+   */
   async list(): Promise<ClusterListing> {
     const used = [...this.#writeDirectories.values()].filter(({ segments: pieces }) => pieces > 0);
     const listing = await listCluster(this.store, this.cluster);
@@ -77,7 +102,11 @@ export class SegmentDirectories {
     return listing;
   }
 
-  /** Calls `write` with the path for a new backup. @throws {BlobStoreError} */
+  /**
+   * Calls `write` with the path for a new backup.
+   *
+   * @throws {BlobStoreError}
+   */
   async add<T>({ id, stream }: BackupHead, write: (path: string) => Promise<T>): Promise<T> {
     const segments = stream?.pieces ?? 1;
     const directory = this.#directoryFor(segments === 1 ? "single" : "merged", id);
@@ -110,7 +139,8 @@ export class SegmentDirectories {
   /**
    * Raises the floors past what was removed, and closes the directories that are long empty.
    *
-   * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the directories.
+   * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the
+   *   directories.
    * @throws {BlobStoreError}
    */
   async updateMarkers(
@@ -133,7 +163,10 @@ export class SegmentDirectories {
     });
   }
 
-  /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
+  /**
+   * Returns the directory for a new backup. A floor is right only if the backups of a directory are written
+   * one after the other, so a busy directory gets no second one.
+   */
   #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
     const own = this.#writeDirectories.get(kind);
     if (own && Math.max(own.segments, own.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name))

@@ -1,4 +1,8 @@
-/** Merges and reads the segments of a stream. A merge only concatenates them, so each segment stays a restore point. In the data of a merged backup, a segment is a chunk with its last log index (8 bytes), then its own chunks, then an empty chunk. */
+/**
+ * Merges and reads the segments of a stream. A merge only concatenates them, so each segment stays a restore
+ * point. In the data of a merged backup, a segment is a chunk with its last log index (8 bytes), then its own
+ * chunks, then an empty chunk.
+ */
 import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
@@ -112,7 +116,10 @@ async function* readSegmentChunks(
   }
 }
 
-/** Returns what a restore reads, the full backup first. All segments of a stream come as one backup, separated by empty chunks. */
+/**
+ * Returns what a restore reads, the full backup first. All segments of a stream come as one backup, separated
+ * by empty chunks.
+ */
 export function readChain(
   repository: BackupRepository,
   point: Pick<BackupChain<BackupRecord>, "chain" | "index">,
@@ -138,7 +145,10 @@ export function readLastOfChain(
   return isSegment ? readSegments(repository, [last], index - 1, index) : repository.read(last);
 }
 
-/** Reads the segments that end after log index `after`, up to the first that contains `upTo`. The agent may merge them meanwhile. */
+/**
+ * Reads the segments that end after log index `after`, up to the first that contains `upTo`. The agent may
+ * merge them meanwhile.
+ */
 async function* readSegments(
   repository: BackupRepository,
   chain: readonly BackupRecord[],

@@ -38,7 +38,10 @@ function afterPiecesAreListed(store: MemoryBlobStore, act: () => Promise<unknown
   };
 }
 
-/** A manifest of the entries after `since`, up to `index`, which are also its revisions and its seconds after noon. */
+/**
+ * A manifest of the entries after `since`, up to `index`, which are also its revisions and its seconds after
+ * noon.
+ */
 function inStream(
   since: number | undefined,
   index: number,

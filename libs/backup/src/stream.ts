@@ -1,7 +1,11 @@
 /**
  * Finds restore chains among the backups of a stream.
  *
- * A continuous backup writes a small segment each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental ones that leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
+ * A continuous backup writes a small segment each second, and later merges the segments. It also makes full
+ * backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a
+ * better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id,
+ * and each incremental one says which log entries it covers. Any full backup and any incremental ones that
+ * leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
  */
 import {
   backupId,
@@ -22,7 +26,10 @@ export interface BackupLink<B extends BackupRecord> {
   readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /** In a stream: the oldest full backup from which this backup can be reached. Newer full backups may lie inside a merged backup, whose earlier segments still need this one. */
+  /**
+   * In a stream: the oldest full backup from which this backup can be reached. Newer full backups may lie
+   * inside a merged backup, whose earlier segments still need this one.
+   */
   readonly oldestBase?: B;
 }
 
@@ -41,7 +48,9 @@ export function groupByStream<B extends BackupRecord>(backups: readonly B[]): In
 }
 
 /**
- * Returns the incremental backups whose log entries another backup also has: mostly segments that were merged. Nothing needs them. Between two with the same entries the id decides, so two agents never each remove the other's.
+ * Returns the incremental backups whose log entries another backup also has: mostly segments that were
+ * merged. Nothing needs them. Between two with the same entries the id decides, so two agents never each
+ * remove the other's.
  *
  * @param unusableIds The ids of backups whose data can't be used. They cover nothing.
  */
@@ -70,7 +79,11 @@ export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[
   return stream.filter(({ kind }) => kind === "incremental");
 }
 
-/** The links of the restorable backups of one stream. @param stream From {@link groupByStream}, without covered backups. */
+/**
+ * The links of the restorable backups of one stream.
+ *
+ * @param stream From {@link groupByStream}, without covered backups.
+ */
 export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
   const fulls = stream.filter(({ kind }) => kind === "full");
   const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, previous: undefined, length: 1 }));
@@ -95,7 +108,8 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
 }
 
 /**
- * Returns the shortest chain to a log entry, which may lie within its last backup; `undefined` if it has a hole.
+ * Returns the shortest chain to a log entry, which may lie within its last backup; `undefined` if it has a
+ * hole.
  *
  * @param anyOfStream Any backup of the stream.
  */
@@ -138,7 +152,10 @@ export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): Segm
   return { time: createdAt, revision, index: appliedIndex };
 }
 
-/** Returns an id for the end of a segment that is the same before and after a merge. Members that are restored minutes apart must agree on it. */
+/**
+ * Returns an id for the end of a segment that is the same before and after a merge. Members that are restored
+ * minutes apart must agree on it.
+ */
 export function idOfEnd({ time, revision, index }: SegmentEnd): string {
   return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
 }

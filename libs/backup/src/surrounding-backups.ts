@@ -1,4 +1,8 @@
-/** Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned: each backup has only the state at its own end. If the backups before and after the point agree, the point had that state too. */
+/**
+ * Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned:
+ * each backup has only the state at its own end. If the backups before and after the point agree, the point
+ * had that state too.
+ */
 import { maxOf } from "@quorate/base";
 import { chainToEnd, restorableEnds, type BackupChain } from "./chain";
 import type { Manifest, RevisionTimestamp } from "./manifest";
@@ -42,7 +46,8 @@ export function findSurroundingBackups(
     ? ends.find((end) => end.index > index)
     : (ends.findLast((end) => index < end.index && end.index <= lastIndexByTime) ?? pointEnd);
   if (later === undefined) return undefined;
-  // A continuous backup stores each change at once, and records no timestamp while a change is still waiting to be stored.
+  // A continuous backup stores each change at once, and records no timestamp while a change is still waiting
+  // to be stored.
   const wasSeenUnchanged = next?.revision === revision && next.time < later.time;
   // The segments in between may have expired or been lost.
   const { kind, stream } = later.link.backup;
@@ -54,7 +59,11 @@ export function findSurroundingBackups(
   };
 }
 
-/** Returns the last log index of the last backup or segment that saw this revision by this time. Normally that is the first one with the revision. After a clock was set back, the time may mean a later moment, with other users. */
+/**
+ * Returns the last log index of the last backup or segment that saw this revision by this time. Normally that
+ * is the first one with the revision. After a clock was set back, the time may mean a later moment, with
+ * other users.
+ */
 function lastIndexThatSaw(backups: readonly Manifest[], { revision, time }: RevisionTimestamp): number {
   const indexes = backups.map(({ marks, appliedIndex }) => {
     const position = marks.findLastIndex((mark) => mark.revision === revision && mark.time <= time);

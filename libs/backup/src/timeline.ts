@@ -19,7 +19,10 @@ export class Timeline {
     );
   }
 
-  /** Returns the last point at or before `time`, and the next one after it. `undefined` if there is none before. */
+  /**
+   * Returns the last point at or before `time`, and the next one after it. `undefined` if there is none
+   * before.
+   */
   at(
     time: number,
   ): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
@@ -38,7 +41,10 @@ export class Timeline {
     };
   }
 
-  /** Returns the times between which a revision was written. `undefined` unless there are points on both sides of it. */
+  /**
+   * Returns the times between which a revision was written. `undefined` unless there are points on both sides
+   * of it.
+   */
   periodOf(revision: number): { revision: number; earliest: number; latest: number } | undefined {
     let low = 0;
     for (let high = this.#points.length; low < high;) {
@@ -59,7 +65,11 @@ export class Timeline {
   }
 }
 
-/** Drops the points that came from a clock that was ahead. A higher revision is always written later. If its point has an earlier time, the clock was set back between the two, so the point of the lower revision is wrong. */
+/**
+ * Drops the points that came from a clock that was ahead. A higher revision is always written later. If its
+ * point has an earlier time, the clock was set back between the two, so the point of the lower revision is
+ * wrong.
+ */
 function withoutClockJumps(points: readonly TimelinePoint[]): readonly TimelinePoint[] {
   let earliest = Infinity;
   const kept: TimelinePoint[] = [];

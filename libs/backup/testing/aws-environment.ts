@@ -1,4 +1,5 @@
-// In jest's sandbox the errors of Node's sockets are no instances of `Error`, so the SDK would replace them and drop their codes.
+// In jest's sandbox the errors of Node's sockets are no instances of `Error`, so the SDK would replace them
+// and drop their codes.
 Object.defineProperty(Error, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
     return (
@@ -8,7 +9,10 @@ Object.defineProperty(Error, Symbol.hasInstance, {
   },
 });
 
-/** Replaces the variables of the AWS tools in this process. The SDK then reads no file of the user, and never asks the machine's metadata service. */
+/**
+ * Replaces the variables of the AWS tools in this process. The SDK then reads no file of the user, and never
+ * asks the machine's metadata service.
+ */
 export function useAwsEnvironment(variables: Readonly<Record<string, string>>): void {
   for (const name of Object.keys(process.env))
     if (/^AWS_|^(https?|no)_proxy$/i.test(name)) delete process.env[name];

@@ -1,7 +1,11 @@
 import { BlobExistsError, BlobMissingError, BlobNameError } from "../src/blobs/errors";
 import type { BlobInfo, BlobStore } from "../src/blobs/blob-store";
 
-/** Tests that every blob store must pass. @param open Opens an empty store. */
+/**
+ * Tests that every blob store must pass.
+ *
+ * @param open Opens an empty store.
+ */
 export function describeBlobStore(name: string, open: () => Promise<BlobStore>): void {
   describe(`${name}, as a blob store`, () => {
     it("returns what was written, with any size and any chunks", async () => {

@@ -2,7 +2,10 @@ import { createHash } from "node:crypto";
 import { createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** A fault to inject into a request. `lost` forwards the request and then breaks the connection. `cut` breaks it in the middle of the response. */
+/**
+ * A fault to inject into a request. `lost` forwards the request and then breaks the connection. `cut` breaks
+ * it in the middle of the response.
+ */
 export type ProxyFault = "hang" | "reset" | "busy" | "failing" | "lost" | "cut";
 export const PROXY_FAULTS: readonly ProxyFault[] = ["hang", "reset", "busy", "failing", "lost", "cut"];
 
@@ -15,7 +18,8 @@ export interface FaultyProxy extends AsyncDisposable {
 }
 
 /**
- * Starts a fault-injecting proxy in front of an S3 server. Every second request gets a fault, each kind in turn, but only one request hangs. Like a bucket with Object Lock, it refuses uploads without a checksum.
+ * Starts a fault-injecting proxy in front of an S3 server. Every second request gets a fault, each kind in
+ * turn, but only one request hangs. Like a bucket with Object Lock, it refuses uploads without a checksum.
  *
  * @param server The address of the server: `http://127.0.0.1:9000`.
  * @param faults The kinds of fault to inject.
@@ -30,7 +34,8 @@ export async function startFaultyProxy(
   const proxy = createServer((received, response) => {
     requests += 1;
     let fault = requests % 2 === 0 ? faults[(requests / 2) % faults.length] : undefined;
-    if (fault === "hang" && faultCounts.has("hang")) fault = "reset"; // each one costs the client its time limit
+    // Each one costs the client its time limit.
+    if (fault === "hang" && faultCounts.has("hang")) fault = "reset";
     if (isDead) fault = "hang";
     if (fault !== undefined) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
     void handleRequest(server, received, response, fault).catch(() => response.destroy());

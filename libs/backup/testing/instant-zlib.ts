@@ -1,6 +1,8 @@
 import type * as Zlib from "node:zlib";
 
-/** zlib compresses in threads, in real time. This stand-in does so at once, so that only virtual time passes. */
+/**
+ * zlib compresses in threads, in real time. This stand-in does so at once, so that only virtual time passes.
+ */
 export function instantZlib(zlib: typeof Zlib): object {
   const atOnce =
     (work: typeof zlib.zstdCompressSync) =>

@@ -7,7 +7,10 @@ import { sampleManifest, NOON } from "./sample-backups";
 
 export const minutes = (count: number): number => NOON + count * 60_000;
 
-/** Makes the backups of one branch of a cluster. Each has only its own revision, and a log index that equals it. */
+/**
+ * Makes the backups of one branch of a cluster. Each has only its own revision, and a log index that equals
+ * it.
+ */
 export function sampleBranch(
   lineage: Partial<Lineage> & Pick<Lineage, "clusterId">,
   branch: Partial<Branch> = {},

@@ -65,7 +65,12 @@ export class SampleStream {
     return await this.write(since, this.advance(revisions, ms));
   }
 
-  /** Reads a chain as a restore does. @returns The last entry that it has got. @throws It has a hole, or goes back. */
+  /**
+   * Reads a chain as a restore does.
+   *
+   * @returns The last entry that it has got.
+   * @throws It has a hole, or goes back.
+   */
   async restore(point: BackupChain<BackupRecord>): Promise<number> {
     let text = "";
     for (const { chunks } of readChain(this.repository, point)) {

@@ -1,7 +1,10 @@
 import type { BlobInfo, BlobStore } from "../src/blobs/blob-store";
 import { MemoryBlobStore } from "./memory-blob-store";
 
-/** Keeps a delete marker for each removed blob, as a bucket with versioning does, and counts those that its listings pass. */
+/**
+ * Keeps a delete marker for each removed blob, as a bucket with versioning does, and counts those that its
+ * listings pass.
+ */
 export class VersionedBlobStore extends MemoryBlobStore {
   readonly markers = new Set<string>();
   scannedMarkers = 0;

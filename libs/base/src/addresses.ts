@@ -1,18 +1,32 @@
-// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an address in an error message is often mistyped. So nothing here uses a URL parser: a generated password may contain `/`, `@` or `?`, where a parser would end the login and expose the rest.
+// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an
+// address in an error message is often mistyped. So nothing here uses a URL parser: a generated password may
+// contain `/`, `@` or `?`, where a parser would end the login and expose the rest.
 
 /** Matches the scheme of a URL, with the `NAME=` that precedes it in a list of members. */
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
-/** Matches a colon that no port follows. The text after it may be a password whose `@` is missing. The colons of an IPv6 address don't match. */
+/**
+ * Matches a colon that no port follows. The text after it may be a password whose `@` is missing. The colons
+ * of an IPv6 address don't match.
+ */
 const COLON_WITHOUT_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
 /** Matches `host:port`, which is an address although it has no scheme. */
 const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
-/** Matches a path in a file system or an S3 bucket, where `@` is no sign of a login. A value with `:/` doesn't match: it is a URL with a missing slash. */
+/**
+ * Matches a path in a file system or an S3 bucket, where `@` is no sign of a login. A value with `:/` doesn't
+ * match: it is a URL with a missing slash.
+ */
 const PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
-/** Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a later `@`. */
+/**
+ * Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a
+ * later `@`.
+ */
 const LOGIN_IN_SENTENCE = /(?<=")[^"\s:]*:[^"]*@[^"]*(?=")|(?<![^\s"'`=(])[^\s"'`=(:]+:\S*@[^\s"'`]*/g;
 
-/** Matches a host name or an IP address, with or without a port. An IPv6 address needs brackets only before a port. */
+/**
+ * Matches a host name or an IP address, with or without a port. An IPv6 address needs brackets only before a
+ * port.
+ */
 const SERVER =
   /^(?:(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+(?:%\w+)?\])(?::(\d{1,5}))?|(?=.*::|(?:.*:){7})[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/?$/iu;
 
@@ -32,14 +46,18 @@ export function splitLogin(text: string): SplitAddress {
 }
 
 /**
- * True for `[SCHEME://][LOGIN@]HOST[:PORT]`. Never show an address for which this is false: nobody can tell which part of it is a password.
+ * True for `[SCHEME://][LOGIN@]HOST[:PORT]`. Never show an address for which this is false: nobody can tell
+ * which part of it is a password.
  */
 export function isServerAddress(text: string): boolean {
   const match = SERVER.exec(splitLogin(text).address.replace(SCHEME, "").trim());
   return match !== null && Number(match[1] ?? 0) <= 65_535;
 }
 
-/** Redacts the logins and query strings of the addresses in a value, so that it can be shown. The value may be a list, or no address at all. */
+/**
+ * Redacts the logins and query strings of the addresses in a value, so that it can be shown. The value may be
+ * a list, or no address at all.
+ */
 export function hideCredentials(value: string): string {
   return value.split(COMMA_BEFORE_SCHEME).map(redactAddress).join(",");
 }

@@ -1,4 +1,5 @@
-// Array helpers that are safe for any length. `target.push(...items)` and `Math.max(...values)` put each item onto the stack, which overflows at about 120,000 items.
+// Array helpers that are safe for any length. `target.push(...items)` and `Math.max(...values)` put each item
+// onto the stack, which overflows at about 120,000 items.
 
 /** Appends all items to `target`, however many there are. */
 export function pushAll<T>(target: T[], items: Iterable<T>): void {

@@ -10,7 +10,11 @@ export interface Allocator {
 /** An allocator that gives each array its own `ArrayBuffer`. */
 export const UNPOOLED_ALLOCATOR: Allocator = { allocate: (length) => new Uint8Array(length) };
 
-/** An arena allocator: it cuts zeroed arrays from larger chunks. Allocating an array for each small row would cost several times as much as filling it. One live array keeps its whole chunk in memory, and posting it to another thread copies the whole chunk. */
+/**
+ * An arena allocator: it cuts zeroed arrays from larger chunks. Allocating an array for each small row would
+ * cost several times as much as filling it. One live array keeps its whole chunk in memory, and posting it to
+ * another thread copies the whole chunk.
+ */
 export class ByteArena implements Allocator {
   #chunk = EMPTY_BYTES;
   #used = 0;

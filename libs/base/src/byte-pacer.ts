@@ -1,6 +1,9 @@
 import type { Instant } from "./clock";
 
-/** Limits the rate of a transfer, in bytes per second, by delaying its steps. A slow step earns no credit, so no burst follows it. */
+/**
+ * Limits the rate of a transfer, in bytes per second, by delaying its steps. A slow step earns no credit, so
+ * no burst follows it.
+ */
 export class BytePacer {
   /** When the next step may begin. */
   #dueAt: Instant;

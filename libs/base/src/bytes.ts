@@ -1,6 +1,6 @@
 /**
- * Compares unsigned bytes: negative, zero or positive if `a` comes before, equals or comes after `b`. All keys are
- * ordered this way.
+ * Compares unsigned bytes: negative, zero or positive if `a` comes before, equals or comes after `b`. All
+ * keys are ordered this way.
  */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
@@ -12,7 +12,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Copies bytes that must outlive their buffer, which may be reused. `slice` won't do: it doesn't copy a `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`. */
+/**
+ * Copies bytes that must outlive their buffer, which may be reused. `slice` won't do: it doesn't copy a
+ * `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`.
+ */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return Buffer.from(bytes);
 }
@@ -58,8 +61,8 @@ export function decodeUtf8(bytes: Uint8Array): string {
 const SHORT_BYTES_MAX = 40;
 
 /**
- * Converts bytes to a string with one character (0 to 255) per byte. Such strings are ordered like the bytes under
- * `<`, can be keys of a `Map`, and need a quarter of the memory of a small `Uint8Array`.
+ * Converts bytes to a string with one character (0 to 255) per byte. Such strings are ordered like the bytes
+ * under `<`, can be keys of a `Map`, and need a quarter of the memory of a small `Uint8Array`.
  */
 export function binaryString(bytes: Uint8Array): string {
   if (bytes.length <= SHORT_BYTES_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
@@ -74,12 +77,21 @@ export function bytesToHex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
 
-/** Chunks up to this size are merged, because the object of a smaller chunk costs more memory than its bytes. */
+/**
+ * Chunks up to this size are merged, because the object of a smaller chunk costs more memory than its bytes.
+ */
 const SMALL_CHUNK_BYTES = 1024;
-/** The merged chunks. Their buffers have spare capacity, without which each further byte would copy the whole chunk again. */
+/**
+ * The merged chunks. Their buffers have spare capacity, without which each further byte would copy the whole
+ * chunk again.
+ */
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/** Merges or copies the last of `chunks`, so that it takes little memory while the rest of a message arrives. The sender controls the sizes: a chunk may be one byte, and may still keep a whole read buffer of the socket alive. */
+/**
+ * Merges or copies the last of `chunks`, so that it takes little memory while the rest of a message arrives.
+ * The sender controls the sizes: a chunk may be one byte, and may still keep a whole read buffer of the
+ * socket alive.
+ */
 export function compactLastChunk(chunks: Uint8Array[]): void {
   const previous = chunks.at(-2);
   const last = chunks.at(-1);

@@ -7,7 +7,10 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return slicedCrc(crc32Tables, bytes, seed);
 }
 
-/** V8 keeps typed arrays up to this length inside its heap, and Node's `crc32` would move them out. That can start a garbage collection in the middle of a fast API call, after which V8 may abort the process. */
+/**
+ * V8 keeps typed arrays up to this length inside its heap, and Node's `crc32` would move them out. That can
+ * start a garbage collection in the middle of a fast API call, after which V8 may abort the process.
+ */
 const HEAP_ARRAY_BYTES_MAX = 64;
 const IEEE_POLYNOMIAL = 0xedb88320;
 let crc32Tables: Int32Array | undefined;
@@ -24,7 +27,10 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
 const CASTAGNOLI_POLYNOMIAL = 0x82f63b78;
 let crc32cTables: Int32Array | undefined;
 
-/** Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC is the remainder of a polynomial, and each byte of the second chunk multiplies the first chunk by x^8. */
+/**
+ * Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC
+ * is the remainder of a polynomial, and each byte of the second chunk multiplies the first chunk by x^8.
+ */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   let crc = first;
   for (
@@ -54,7 +60,10 @@ function multiplyPolynomials(left: number, right: number): number {
 /** Shorter inputs are processed byte by byte, because a `DataView` would cost more than it saves. */
 const SLICED_BYTES_MIN = 64;
 
-/** Computes a CRC by slicing-by-16: sixteen bytes per round, each with its own lookup table. This is six times as fast as byte by byte. */
+/**
+ * Computes a CRC by slicing-by-16: sixteen bytes per round, each with its own lookup table. This is six times
+ * as fast as byte by byte.
+ */
 function slicedCrc(tables: Int32Array, bytes: Uint8Array, seed: number): number {
   let crc = ~seed;
   let offset = 0;
@@ -86,7 +95,10 @@ function lookUpWord(tables: Int32Array, tableOffset: number, word: number): numb
   );
 }
 
-/** Makes sixteen tables in one array. Table n gives the effect of a byte that is followed by n more bytes of the round. */
+/**
+ * Makes sixteen tables in one array. Table n gives the effect of a byte that is followed by n more bytes of
+ * the round.
+ */
 function buildCrcTables(polynomial: number): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte += 1) {

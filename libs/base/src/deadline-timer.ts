@@ -1,8 +1,8 @@
 import type { Clock, Instant, Timer } from "./clock";
 
 /**
- * One timer for any number of deadlines. It calls back at the earliest of them and forgets the others, so the callback looks
- * for expired items and sets the next deadline.
+ * One timer for any number of deadlines. It calls back at the earliest of them and forgets the others, so the
+ * callback looks for expired items and sets the next deadline.
  */
 export class DeadlineTimer {
   #timer: Timer | undefined;
@@ -13,7 +13,10 @@ export class DeadlineTimer {
     private readonly onExpiry: () => void,
   ) {}
 
-  /** Makes the timer fire by `deadline` at the latest, but not sooner than `spacingMs` from now, so that close deadlines share a callback. */
+  /**
+   * Makes the timer fire by `deadline` at the latest, but not sooner than `spacingMs` from now, so that close
+   * deadlines share a callback.
+   */
   fireBy(deadline: Instant, spacingMs = 0): void {
     const due = Math.max(deadline, this.clock.now() + spacingMs);
     if (due >= this.#dueAt) return;

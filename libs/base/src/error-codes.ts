@@ -1,10 +1,16 @@
-/** The fields of an error, including those that nest other errors. Classes aren't checked, because errors from other threads are copies. */
+/**
+ * The fields of an error, including those that nest other errors. Classes aren't checked, because errors from
+ * other threads are copies.
+ */
 interface ErrorFields {
   readonly name?: unknown;
   readonly message?: unknown;
   readonly code?: unknown;
   readonly cause?: unknown;
-  /** In a `SuppressedError`, `suppressed` is the original failure, and `error` is the failure of the `using` cleanup after it. */
+  /**
+   * In a `SuppressedError`, `suppressed` is the original failure, and `error` is the failure of the `using`
+   * cleanup after it.
+   */
   readonly suppressed?: unknown;
   readonly error?: unknown;
   /** The nested errors of an `AggregateError`. */
@@ -19,7 +25,10 @@ const CODES_BY_TEXT: Readonly<Record<string, string>> = {
   "Disk quota exceeded": "EDQUOT",
   "Input/output error": "EIO",
 };
-/** The names of generic errors, such as Node's "fetch failed", whose message needs their cause appended. Our own classes already include the cause in their message. */
+/**
+ * The names of generic errors, such as Node's "fetch failed", whose message needs their cause appended. Our
+ * own classes already include the cause in their message.
+ */
 const GENERIC_ERROR_NAMES: readonly unknown[] = ["Error", "TypeError"];
 /** How deep nested errors are followed. A chain of causes may be circular. */
 const DEPTH_MAX = 8;
@@ -36,7 +45,10 @@ export function messageOf(error: unknown): string {
   return describeError(error, 0);
 }
 
-/** Converts a thrown value to the error to report. If the cleanup after a failure has failed too, the result is the original failure, with its class and code. Its message is extended as by `messageOf`. */
+/**
+ * Converts a thrown value to the error to report. If the cleanup after a failure has failed too, the result
+ * is the original failure, with its class and code. Its message is extended as by `messageOf`.
+ */
 export function asError(thrown: unknown): Error {
   let original = thrown;
   while (isObject(original) && "suppressed" in original) original = original.suppressed;

@@ -1,6 +1,9 @@
 const TWO_TO_32 = 0x1_0000_0000;
 
-/** Writes a non-negative safe integer as 8 bytes, big endian, so that the order of the bytes is the numeric order. */
+/**
+ * Writes a non-negative safe integer as 8 bytes, big endian, so that the order of the bytes is the numeric
+ * order.
+ */
 export function writeUint64(target: Uint8Array, offset: number, value: number): void {
   const high = Math.floor(value / TWO_TO_32);
   const low = value >>> 0;
@@ -18,7 +21,8 @@ export function writeUint64(target: Uint8Array, offset: number, value: number): 
 export function readUint64(source: Uint8Array, offset: number): number {
   const upper = readUint32(source, offset);
   const lower = readUint32(source, offset + 4);
-  // Skipping the multiplication lets V8 keep a small number as an integer. It allocates each number that it has computed as a float.
+  // Skipping the multiplication lets V8 keep a small number as an integer. It allocates each number that it
+  // has computed as a float.
   return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 

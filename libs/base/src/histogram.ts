@@ -1,6 +1,9 @@
 import { invariant } from "./invariant";
 
-/** Histogram buckets for request latency: upper bounds in seconds, from fast requests to those that wait for an election. */
+/**
+ * Histogram buckets for request latency: upper bounds in seconds, from fast requests to those that wait for
+ * an election.
+ */
 export const LATENCY_SECONDS: readonly number[] = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
@@ -13,7 +16,10 @@ export const ROUND_TRIP_SECONDS: readonly number[] = exponentialBuckets(0.0001, 
 
 /** A histogram with fixed buckets. An observation costs a linear search and two additions. */
 export class Histogram {
-  /** The count of each bucket, not cumulative, and then the sum of all values. The last bucket has no upper bound. */
+  /**
+   * The count of each bucket, not cumulative, and then the sum of all values. The last bucket has no upper
+   * bound.
+   */
   readonly #cells: Float64Array;
 
   /** Returns the length of the `cells` array that a histogram with these bounds needs. */

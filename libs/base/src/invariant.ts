@@ -1,4 +1,7 @@
-/** An error that only a bug can cause. Never catch it to continue: a wrong replica is worse than a missing one. */
+/**
+ * An error that only a bug can cause. Never catch it to continue: a wrong replica is worse than a missing
+ * one.
+ */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
   readonly code = "invariant";

@@ -1,4 +1,7 @@
-/** A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must try {@link ParcelKind.unpack} before it reads the message's bytes. */
+/**
+ * A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must try
+ * {@link ParcelKind.unpack} before it reads the message's bytes.
+ */
 export interface Parcel {
   readonly kind: { encode(value: unknown): Uint8Array };
   readonly value: unknown;
@@ -17,7 +20,8 @@ export class ParcelKind<Value> {
   }
 
   /**
-   * Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as bytes.
+   * Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as
+   * bytes.
    *
    * @returns `undefined` if the message has come as bytes.
    */

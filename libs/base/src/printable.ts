@@ -1,8 +1,14 @@
-/** Matches control characters, line separators, and invisible characters that hide or reorder text. The two zero-width joiners are exempt, because some scripts and emoji need them. */
+/**
+ * Matches control characters, line separators, and invisible characters that hide or reorder text. The two
+ * zero-width joiners are exempt, because some scripts and emoji need them.
+ */
 const UNPRINTABLE = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** Escapes untrusted text into one printable line, so that it can't control a terminal or forge a log line. The escapes are JSON's, so a line of JSON keeps its meaning. The function is idempotent. */
+/**
+ * Escapes untrusted text into one printable line, so that it can't control a terminal or forge a log line.
+ * The escapes are JSON's, so a line of JSON keeps its meaning. The function is idempotent.
+ */
 export function printable(text: string): string {
   // Most text is plain ASCII, which this simpler pattern finds out several times faster.
   if (!/[^ -~]/.test(text)) return text;

@@ -1,11 +1,15 @@
-/** A source of pseudo-random numbers that are the same for the same seed. It is the only randomness in a pure core. */
+/**
+ * A source of pseudo-random numbers that are the same for the same seed. It is the only randomness in a pure
+ * core.
+ */
 export interface Prng {
   /** The next 32 bits, 0 to 2^32-1. */
   next(): number;
 }
 
 /**
- * `sfc32` from Chris Doty-Humphrey's PractRand: fast, with 128 bits of state, and passes the usual statistical tests.
+ * `sfc32` from Chris Doty-Humphrey's PractRand: fast, with 128 bits of state, and passes the usual
+ * statistical tests.
  */
 export function seededPrng(seed: number): Prng {
   let a = seed >>> 0;

@@ -1,4 +1,7 @@
-/** The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's agents only the result, because they don't support CIDR ranges. */
+/**
+ * The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's agents only the
+ * result, because they don't support CIDR ranges.
+ */
 
 export interface Proxies {
   readonly HTTP_PROXY?: string;
@@ -44,7 +47,10 @@ export function readProxySettings(
   return { ...proxies, exempt: [...LOOPBACK, ...exempt] };
 }
 
-/** Returns the proxy that requests to `url` go through, if any. As in curl and Go, a name is not resolved to compare it with a range. */
+/**
+ * Returns the proxy that requests to `url` go through, if any. As in curl and Go, a name is not resolved to
+ * compare it with a range.
+ */
 export function proxyFor(url: string, proxies: Proxies | undefined): string | undefined {
   if (proxies === undefined) return undefined;
   const { protocol, hostname, port } = new URL(url);
@@ -69,7 +75,10 @@ function isInDomain(name: string, domain: string): boolean {
   return `.${name}`.endsWith(`.${domain.replace(/^\*?\./, "")}`);
 }
 
-/** @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no address. */
+/**
+ * @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no
+ *   address.
+ */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
   const [, from = "", length = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
   const first = parseIpAddress(from);

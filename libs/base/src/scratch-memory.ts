@@ -3,7 +3,10 @@ import type { Allocator } from "./byte-arena";
 /** The longest array that is reused. Longer arrays are rare, and are allocated for each call. */
 const REUSED_BYTES_MAX = 1024;
 
-/** Allocates scratch arrays, each valid only until the next call with the same length. Their content is undefined. Allocating a new array for each row would cost more than filling it. */
+/**
+ * Allocates scratch arrays, each valid only until the next call with the same length. Their content is
+ * undefined. Allocating a new array for each row would cost more than filling it.
+ */
 export class ScratchMemory implements Allocator {
   readonly #arrays: Uint8Array[] = [];
 

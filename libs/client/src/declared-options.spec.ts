@@ -1,4 +1,5 @@
-// Goal: every call obeys an option or refuses it. Method: the declarations say which options there are, so no call can be forgotten.
+// Goal: every call obeys an option or refuses it. Method: the declarations say which options there are, so no
+// call can be forgotten.
 import type { Transport } from "@quorate/transport";
 import { RecipeBench } from "../testing/recipe-bench";
 import { CallDeclaration } from "./calls/options";

@@ -27,11 +27,15 @@ const CODES = [
  *
  * - `INVALID_ARGUMENT`: a key, value, range or option can't be used. Correct the program.
  * - `ALREADY_EXISTS`: `create` found the key. See {@link KeyConflictError}.
- * - `ABORTED`: the key was changed since it was read, or others kept changing what `transact` reads. Read it again.
+ * - `ABORTED`: the key was changed since it was read, or others kept changing what `transact` reads. Read it
+ *   again.
  * - `NOT_FOUND`: there is no such lease or member. A put with this lease wrote nothing.
- * - `OUT_OF_RANGE`: the revision was compacted or doesn't exist yet, or a TTL is too long. Read the current state.
- * - `FAILED_PRECONDITION`: the cluster's state forbids it, such as a lease id that is taken or a learner that lags.
- * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the response would be too large (use `limit` or `list`), or too many calls are pending.
+ * - `OUT_OF_RANGE`: the revision was compacted or doesn't exist yet, or a TTL is too long. Read the current
+ *   state.
+ * - `FAILED_PRECONDITION`: the cluster's state forbids it, such as a lease id that is taken or a learner that
+ *   lags.
+ * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the response would be too
+ *   large (use `limit` or `list`), or too many calls are pending.
  * - `UNAVAILABLE`: there is no connection, gateway or leader. Reads were repeated until their timeout.
  * - `DEADLINE_EXCEEDED`: no response came in time.
  * - `CANCELLED`: the signal was aborted, or the client was closed.
@@ -45,18 +49,21 @@ const CODES = [
 export type QuorateErrorCode = Exclude<(typeof CODES)[number], "OK">;
 
 /**
- * Whether a failed call may have changed something. "definite": it had no effect and never will. "unknown": it may have taken
- * effect or still do so, and repeating it may do it twice. Reads are always "definite".
+ * Whether a failed call may have changed something. "definite": it had no effect and never will. "unknown":
+ * it may have taken effect or still do so, and repeating it may do it twice. Reads are always "definite".
  */
 export type Outcome = "definite" | "unknown";
 
 /**
- * The error of a failed call. Match on `code`. To tell apart errors with the same code, match on `failure`. The
- * `message` is for people.
+ * The error of a failed call. Match on `code`. To tell apart errors with the same code, match on `failure`.
+ * The `message` is for people.
  */
 export class QuorateError extends JsonError {
   override readonly name = "QuorateError";
-  /** The name of the cause. If a call timed out while it was being retried, this is the reason for the retry. `undefined` if there is no more detail than `code`. */
+  /**
+   * The name of the cause. If a call timed out while it was being retried, this is the reason for the retry.
+   * `undefined` if there is no more detail than `code`.
+   */
   readonly failure: Failure | undefined;
 
   constructor(
@@ -89,8 +96,9 @@ export function invalidArgument(message: string): QuorateError {
 }
 
 /**
- * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a second. Their stack traces would
- * cost more CPU time than the calls that succeed, and would show only this library.
+ * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a
+ * second. Their stack traces would cost more CPU time than the calls that succeed, and would show only this
+ * library.
  */
 export function unsentTimeoutError(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
@@ -110,7 +118,9 @@ export function clientClosedError(): QuorateError {
   return new QuorateError("CANCELLED", "the client was closed", "definite");
 }
 
-/** Returns the name of a gRPC status code. "UNKNOWN" stands for unknown numbers and for 0, which is no error. */
+/**
+ * Returns the name of a gRPC status code. "UNKNOWN" stands for unknown numbers and for 0, which is no error.
+ */
 export function errorCodeOf(status: number): QuorateErrorCode {
   const code = CODES[status];
   return code === undefined || code === "OK" ? "UNKNOWN" : code;

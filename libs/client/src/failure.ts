@@ -1,6 +1,9 @@
 import { failureNameForText, type FailureName } from "@quorate/protocol";
 
-/** Maps the cluster's failure names to those that the library reports instead. Most share their message with another failure, so a client of etcd could not tell them apart. */
+/**
+ * Maps the cluster's failure names to those that the library reports instead. Most share their message with
+ * another failure, so a client of etcd could not tell them apart.
+ */
 const RENAMED = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
@@ -13,9 +16,11 @@ const RENAMED = {
 } as const satisfies Partial<Record<FailureName, string>>;
 
 /**
- * The name of a failure, which tells apart errors with the same `code`. The most frequent ones are `compacted`, `future-revision`,
- * `lease-not-found`, `lease-exists`, `no-space`, `quota-exceeded`, `too-large`, `too-many-operations`, `too-many-requests`, `no-leader`,
- * `timeout`, `permission-denied` and `invalid-password`. `answers-lost` means that the broker takes requests, but no response reaches this client.
+ * The name of a failure, which tells apart errors with the same `code`. The most frequent ones are
+ * `compacted`, `future-revision`, `lease-not-found`, `lease-exists`, `no-space`, `quota-exceeded`,
+ * `too-large`, `too-many-operations`, `too-many-requests`, `no-leader`, `timeout`, `permission-denied` and
+ * `invalid-password`. `answers-lost` means that the broker takes requests, but no response reaches this
+ * client.
  */
 export type Failure =
   Exclude<FailureName, keyof typeof RENAMED | "deadline-exceeded"> | "invalid-password" | "answers-lost";
@@ -34,8 +39,8 @@ export function identifyFailure(name: string | undefined, text: string): Failure
 }
 
 /**
- * Returns the failure that has this text in etcd, or `undefined`. For a {@link QuorateError}, use its `failure`, which also names the failures
- * that etcd doesn't have.
+ * Returns the failure that has this text in etcd, or `undefined`. For a {@link QuorateError}, use its
+ * `failure`, which also names the failures that etcd doesn't have.
  */
 export function failureOf(message: string): Failure | undefined {
   // The library may add context before or after etcd's text, so try each part of the message.

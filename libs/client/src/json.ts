@@ -3,8 +3,9 @@ import { types } from "node:util";
 import { messageOf, decodeUtf8 } from "@quorate/base";
 
 /**
- * Returns what `JSON.stringify` shall write for a result or an error. A bigint becomes a decimal string. Bytes become a string if they
- * are UTF-8, and else `{ base64 }`. Objects in its fields need a `toJSON` of their own.
+ * Returns what `JSON.stringify` shall write for a result or an error. A bigint becomes a decimal string.
+ * Bytes become a string if they are UTF-8, and else `{ base64 }`. Objects in its fields need a `toJSON` of
+ * their own.
  */
 export function toJsonValue(source: object): unknown {
   if (Array.isArray(source)) return source.map(fieldJson);
@@ -30,7 +31,10 @@ const TO_JSON: PropertyDescriptor = {
   configurable: true,
 };
 
-/** Adds a non-enumerable `toJSON` to a result. It stays a plain object, so it still equals an object literal in a user's test. */
+/**
+ * Adds a non-enumerable `toJSON` to a result. It stays a plain object, so it still equals an object literal
+ * in a user's test.
+ */
 export function withJson<T extends object>(result: T): T {
   return Object.defineProperty(result, "toJSON", TO_JSON);
 }

@@ -147,11 +147,17 @@ export interface ClientDependencies {
   readonly randomId?: (() => bigint) | undefined;
   /** The prefix of the subjects on which the broker lets this client receive. Default: `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
-  /** Returns an error while others could read a password or token on the transport. Default: the transport is private. */
+  /**
+   * Returns an error while others could read a password or token on the transport. Default: the transport is
+   * private.
+   */
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
-  /** @internal Keeps the client at its broker without a leader. An operator's tools must be able to examine a member that has lost quorum. */
+  /**
+   * @internal Keeps the client at its broker without a leader. An operator's tools must be able to examine a
+   *   member that has lost quorum.
+   */
   readonly staysWithoutLeader?: boolean;
   /** @internal For tools that must renew or revoke any lease, also one that keys with a TTL share. */
   readonly changesSharedLeases?: boolean;
@@ -161,7 +167,10 @@ export interface ClientDependencies {
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /** If set, the new client acts for this one, and is closed with it. Its writes may use the margin: the headroom beyond the space quota. */
+  /**
+   * If set, the new client acts for this one, and is closed with it. Its writes may use the margin: the
+   * headroom beyond the space quota.
+   */
   readonly marginOf?: QuorateClient;
   /** The new client still works while the client of `marginOf` is being closed. */
   readonly outlastsClose?: boolean;
@@ -192,12 +201,14 @@ const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as co
 /**
  * A client of a cluster, connected through its NATS brokers.
  *
- * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. Writes of one
- * key take effect in the order of their calls. Other calls may take effect in any order, so await each before the next if that matters.
+ * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after
+ * another. Writes of one key take effect in the order of their calls. Other calls may take effect in any
+ * order, so await each before the next if that matters.
  *
- * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are retried until their timeout while the cluster is
- * unavailable. Writes wait for a connection and a leader, but are never retried, and the error's `outcome` says whether a write may have taken effect.
- * Such a write never takes effect after a later one that has succeeded.
+ * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`.
+ * Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a
+ * leader, but are never retried, and the error's `outcome` says whether a write may have taken effect. Such a
+ * write never takes effect after a later one that has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -228,7 +239,10 @@ export class QuorateClient implements AsyncDisposable {
   readonly #onClose: () => Promise<void>;
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
-  /** The client that this one acts for, if this one may write beyond the space quota. See `Namespace.marginOf`. */
+  /**
+   * The client that this one acts for, if this one may write beyond the space quota. See
+   * `Namespace.marginOf`.
+   */
   readonly #marginOf: QuorateClient | undefined;
   readonly #outlastsClose: boolean;
   readonly #keys: KeySpace;
@@ -270,17 +284,19 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Uses a NATS connection that the application has already. The client never closes it, and ends when the application does:
-   * `QuorateClient.connect({ connection, cluster: "dev" })`.
+   * Uses a NATS connection that the application has already. The client never closes it, and ends when the
+   * application does: `QuorateClient.connect({ connection, cluster: "dev" })`.
    */
   static connect(
     options: SharedConnectOptions,
     dependencies?: Omit<ClientDependencies, "transport">,
   ): Promise<QuorateClient>;
   /**
-   * Connects to the broker. It doesn't wait for the cluster, whose availability only shows with the first call.
+   * Connects to the broker. It doesn't wait for the cluster, whose availability only shows with the first
+   * call.
    *
-   * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster` is true, and it has only others.
+   * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster`
+   *   is true, and it has only others.
    * @throws {ClusterNameError} `cluster` isn't a valid name.
    * @throws {BrokerAccessError} `credentialsFile` or a file of `tls` is invalid.
    * @throws {BrokerUnreachableError} No broker answered in time.
@@ -300,7 +316,8 @@ export class QuorateClient implements AsyncDisposable {
       checkCredentialsSource(options.credentials);
       connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // The broker's errors come from libraries that the services use too, so they have no `toJSON` of their own.
+      // The broker's errors come from libraries that the services use too, so they have no `toJSON` of their
+      // own.
       throw error instanceof Error ? withJson(error) : error;
     }
     const { cluster, ...connected } = connection;
@@ -342,8 +359,8 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Writes a key.
    *
-   * @param options.ttlSeconds Deletes the key after this time, unless it is written again. Without a TTL the next `put` keeps it
-   * for good.
+   * @param options.ttlSeconds Deletes the key after this time, unless it is written again. Without a TTL the
+   *   next `put` keeps it for good.
    */
   async put(
     key: Bytes,
@@ -411,7 +428,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Lets a key expire `ttlSeconds` from now, and keeps its value. It is a write, with a new revision and an event.
+   * Lets a key expire `ttlSeconds` from now, and keeps its value. It is a write, with a new revision and an
+   * event.
    *
    * @throws {QuorateError} NOT_FOUND: the key doesn't exist, or has expired.
    */
@@ -443,8 +461,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Reads several keys at one revision: `range(prefix("jobs/"), { limit: 100 })`. A string means exactly this key. For many keys
-   * see `list`.
+   * Reads several keys at one revision: `range(prefix("jobs/"), { limit: 100 })`. A string means exactly this
+   * key. For many keys see `list`.
    */
   async range(range: Bytes | KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
     options = CALLS.range.check(options);
@@ -477,8 +495,8 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Deletes a key. If it doesn't exist, nothing happens.
    *
-   * @param options.revision Deletes the key only if this is the revision of its last change. `undefined` is refused here, because
-   * the revision of a key that wasn't found must not drop the condition.
+   * @param options.revision Deletes the key only if this is the revision of its last change. `undefined` is
+   *   refused here, because the revision of a key that wasn't found must not drop the condition.
    * @throws {KeyConflictError} ABORTED: the key has another revision, or doesn't exist.
    */
   async delete(
@@ -500,10 +518,11 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Deletes the keys of a range at one revision. A string means exactly this key. If there are none, the revision doesn't
-   * change.
+   * Deletes the keys of a range at one revision. A string means exactly this key. If there are none, the
+   * revision doesn't change.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: the range has an empty prefix or end. `everyKey()` and `startingAt(key)` say that on purpose.
+   * @throws {QuorateError} INVALID_ARGUMENT: the range has an empty prefix or end. `everyKey()` and
+   *   `startingAt(key)` say that on purpose.
    */
   async deleteRange(
     range: Bytes | KeyRange,
@@ -529,8 +548,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Reads the keys of a range one by one: `for await (const keyValue of client.list(prefix("jobs/")))`. All are of one revision,
-   * and only a page of them is in memory.
+   * Reads the keys of a range one by one: `for await (const keyValue of client.list(prefix("jobs/")))`. All
+   * are of one revision, and only a page of them is in memory.
    *
    * @param range A string means exactly this key.
    * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.
@@ -542,7 +561,10 @@ export class QuorateClient implements AsyncDisposable {
     for await (const { keyValues } of this.pages(range, options)) yield* keyValues;
   }
 
-  /** Like `list`, but page by page. The `revision` of each page is that of the whole list. Watch from the next one to miss nothing. */
+  /**
+   * Like `list`, but page by page. The `revision` of each page is that of the whole list. Watch from the next
+   * one to miss nothing.
+   */
   async *pages(
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
@@ -555,7 +577,10 @@ export class QuorateClient implements AsyncDisposable {
     }
   }
 
-  /** Builds a transaction: `txn().if(compare.missing("k")).then(operation.put("k", "v")).else(operation.get("k")).commit()`. */
+  /**
+   * Builds a transaction: `txn().if(compare.missing("k")).then(operation.put("k",
+   * "v")).else(operation.get("k")).commit()`.
+   */
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
   txn(extra?: unknown): TransactionBuilder<CallOptions, TransactionResult> {
     checkTxnOptions(extra);
@@ -563,7 +588,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Deletes old versions that were replaced before `revision`. Reads and watches of earlier revisions fail afterwards.
+   * Deletes old versions that were replaced before `revision`. Reads and watches of earlier revisions fail
+   * afterwards.
    *
    * @param options.physical Also waits until the member that answers has freed the space.
    */
@@ -585,11 +611,11 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read, watch from the
-   * read's revision plus one.
+   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read,
+   * watch from the read's revision plus one.
    *
-   * It ends with the loop, the signal or the client, and with a {@link WatchCompactedError} if the next event was compacted or
-   * the store was restored. It survives everything else.
+   * It ends with the loop, the signal or the client, and with a {@link WatchCompactedError} if the next event
+   * was compacted or the store was restored. It survives everything else.
    *
    * @param ranges One range, or several that don't overlap. A string means exactly this key.
    */
@@ -602,11 +628,11 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then `informer.get(key)` and
-   * `for await (const event of informer.events())`.
+   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then
+   * `informer.get(key)` and `for await (const event of informer.events())`.
    *
-   * It ends with `close`, its signal or the client, with an {@link InformerFullError}, or if the cluster refuses to read the
-   * range.
+   * It ends with `close`, its signal or the client, with an {@link InformerFullError}, or if the cluster
+   * refuses to read the range.
    *
    * @param range A string means exactly this key.
    */
@@ -651,7 +677,10 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
+  /**
+   * Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list
+   * may be stale.
+   */
   async members(options: Pick<ReadOptions, "serializable"> & CallOptions = {}): Promise<Member[]> {
     const { serializable, timeoutMs, signal, onHeader } = CALLS.members.check(options);
     const call = { timeoutMs, signal, onHeader };
@@ -662,9 +691,11 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Grants a lease and renews it until it is disposed of. Disposing of it revokes the lease and deletes its keys.
+   * Grants a lease and renews it until it is disposed of. Disposing of it revokes the lease and deletes its
+   * keys.
    *
-   * @param ttlSeconds Seconds until the lease expires after the client has died. The cluster raises it to its minimum.
+   * @param ttlSeconds Seconds until the lease expires after the client has died. The cluster raises it to its
+   *   minimum.
    */
   async lease(ttlSeconds: number, options: CallOptions = {}): Promise<Lease> {
     const grantedAt = this.#clock.now();
@@ -679,7 +710,8 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Returns a lock that all clients of the cluster share by its name:
-   * `await using lock = await client.mutex("locks/nightly").lock()`. Clients of etcd's lock recipe can take part.
+   * `await using lock = await client.mutex("locks/nightly").lock()`. Clients of etcd's lock recipe can take
+   * part.
    */
   mutex(name: Bytes, options: RecipeOptions = {}): Mutex {
     return new Mutex(name, CALLS.mutex.check(options), {
@@ -694,13 +726,18 @@ export class QuorateClient implements AsyncDisposable {
     return new Election(name, CALLS.election.check(options), this.#transactDependencies());
   }
 
-  /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
+  /**
+   * Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in
+   * `job.data`.
+   */
   queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
   /**
-   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`, and
-   * `await queue.work(handler)`. No other keys may start with the name and a slash. Keep the object: its jobs share a lease.
+   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`,
+   * and `await queue.work(handler)`. No other keys may start with the name and a slash. Keep the object: its
+   * jobs share a lease.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as with `mails/delayed`.
+   * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as
+   *   with `mails/delayed`.
    */
   queue(name: string, options?: QueueOptions): Queue;
   queue(name: string, second: Schema | QueueOptions = {}, third?: QueueOptions): Queue {
@@ -722,7 +759,11 @@ export class QuorateClient implements AsyncDisposable {
     });
   }
 
-  /** Grants a lease without renewing it. @param options.id The lease's id. Default: chosen by the cluster. */
+  /**
+   * Grants a lease without renewing it.
+   *
+   * @param options.id The lease's id. Default: chosen by the cluster.
+   */
   async grantLease(
     ttlSeconds: number,
     options: { readonly id?: bigint | undefined } & CallOptions = {},
@@ -812,13 +853,15 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns a client of the keys that start with `prefix`, which it sees without the prefix: `client.namespace("app/")`. All of
-   * its calls, ranges, watches, locks, transactions, permissions and quotas stay within the namespace. Leases, users, members, alarms and
-   * compactions are those of the whole cluster.
+   * Returns a client of the keys that start with `prefix`, which it sees without the prefix:
+   * `client.namespace("app/")`. All of its calls, ranges, watches, locks, transactions, permissions and
+   * quotas stay within the namespace. Leases, users, members, alarms and compactions are those of the whole
+   * cluster.
    *
    * It shares the connection of this client. Its `close` ends only its own watches and informers.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or a string that ends with a letter or a digit.
+   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or a string that ends with a letter or a
+   *   digit.
    */
   namespace(prefix: Bytes): QuorateClient;
   namespace(prefix: Bytes, extra?: unknown): QuorateClient {
@@ -828,10 +871,13 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns the keys after `prefix` as a bucket of JSON values of one type: `client.bucket("jobs/", jobSchema)`.
+   * Returns the keys after `prefix` as a bucket of JSON values of one type:
+   * `client.bucket("jobs/", jobSchema)`.
    *
-   * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and ArkType.
-   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is not valid for a namespace, or the schema can't check values.
+   * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and
+   *   ArkType.
+   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is not valid for a namespace, or the schema can't
+   *   check values.
    */
   bucket<S extends Schema>(prefix: Bytes, schema: S): Bucket<S>;
   bucket<S extends Schema>(prefix: Bytes, schema: S, extra?: unknown): Bucket<S> {
@@ -850,19 +896,22 @@ export class QuorateClient implements AsyncDisposable {
    * });
    * ```
    *
-   * The writes take effect at one revision, if nothing has changed that the function has read. Otherwise the function is called
-   * again, so it should have no other side effects. If a response is lost, the client finds out whether the writes took effect, so they happen once.
+   * The writes take effect at one revision, if nothing has changed that the function has read. Otherwise the
+   * function is called again, so it should have no other side effects. If a response is lost, the client
+   * finds out whether the writes took effect, so they happen once.
    *
    * @returns What the function has returned.
-   * @throws {QuorateError} ABORTED: others changed what the function reads until the time or the attempts were used up.
+   * @throws {QuorateError} ABORTED: others changed what the function reads until the time or the attempts
+   *   were used up.
    */
   async transact<T>(run: (tx: Transaction) => T | Promise<T>, options: TransactOptions = {}): Promise<T> {
     return transact(run, TRANSACT.check(options), this.#transactDependencies());
   }
 
   /**
-   * Starts a session: one lease, renewed until the session is closed, for any number of locks and leaderships.
-   * `await using session = await client.session()`, then `session.mutex("locks/nightly").lock()`.
+   * Starts a session: one lease, renewed until the session is closed, for any number of locks and
+   * leaderships. `await using session = await client.session()`, then
+   * `session.mutex("locks/nightly").lock()`.
    */
   async session(options: RecipeOptions & CallOptions = {}): Promise<Session> {
     const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = CALLS.session.check(options);
@@ -871,8 +920,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns the versions of a key that are still kept, newest first, deletes included. The cost grows with all changes in the
-   * store since the last compaction.
+   * Returns the versions of a key that are still kept, newest first, deletes included. The cost grows with
+   * all changes in the store since the last compaction.
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     CALLS.history.check(options);
@@ -882,8 +931,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns the keys of a range that were deleted and don't exist now, with the values that they had. The cost grows with all changes in
-   * the store since the last compaction.
+   * Returns the keys of a range that were deleted and don't exist now, with the values that they had. The
+   * cost grows with all changes in the store since the last compaction.
    *
    * @param options The default `limit` is 10,000.
    */
@@ -914,7 +963,10 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /** Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
+  /**
+   * Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect`
+   * opened it. Pending calls are rejected. Idempotent.
+   */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -922,7 +974,8 @@ export class QuorateClient implements AsyncDisposable {
       this.#shared.policy.removeLimits();
       this.#shared.markers.close();
     }
-    // End the workers' leases first, so that no handler fails because of the closed client while its job is still held.
+    // End the workers' leases first, so that no handler fails because of the closed client while its job is
+    // still held.
     for (const resource of [...this.#openResources])
       if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
@@ -953,7 +1006,8 @@ export class QuorateClient implements AsyncDisposable {
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       keyQueues: this.#shared.keyQueues,
       contention: this.#shared.contention,
-      // A worker has taken its jobs already, so it bypasses admission control and doesn't wait behind new work.
+      // A worker has taken its jobs already, so it bypasses admission control and doesn't wait behind new
+      // work.
       admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -975,7 +1029,10 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#isClosed) throw clientClosedError();
   }
 
-  /** @internal Keeps later writes of a key behind one that takes several steps. `write` must pass on the options that it gets. */
+  /**
+   * @internal Keeps later writes of a key behind one that takes several steps. `write` must pass on the
+   *   options that it gets.
+   */
   inOrder<T, Options extends object>(
     key: Bytes,
     options: Options,
@@ -1057,7 +1114,10 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** Reads the store's current revision with an empty transaction, which needs no permission. A member would serve that locally, so it contains a nested one, which sends it through the Raft log. */
+  /**
+   * Reads the store's current revision with an empty transaction, which needs no permission. A member would
+   * serve that locally, so it contains a nested one, which sends it through the Raft log.
+   */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => decodeHeader(payload).revision;
@@ -1098,7 +1158,10 @@ export class QuorateClient implements AsyncDisposable {
     return this.#shared.sender.sendAlone(subject, request, { ...kind, decode }, options);
   }
 
-  /** Returns a view of this client whose writes may exceed the space quota, so that workers can drain a queue while the store is full. */
+  /**
+   * Returns a view of this client whose writes may exceed the space quota, so that workers can drain a queue
+   * while the store is full.
+   */
   #withQuotaMargin(outlastsClose = false): QuorateClient {
     const namespace = { root: this.#root, keys: this.#keys, marginOf: this, outlastsClose };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);

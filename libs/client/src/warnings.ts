@@ -1,4 +1,7 @@
-/** The most distinct warnings per process. A program that keeps making new mistakes must not fill the memory or its log. */
+/**
+ * The most distinct warnings per process. A program that keeps making new mistakes must not fill the memory
+ * or its log.
+ */
 const WARNINGS_MAX = 256;
 const emittedWarnings = new Set<string>();
 

@@ -43,8 +43,8 @@ export interface MemoryClusterDependencies {
 }
 
 /**
- * A cluster for tests of the client: the real state machine with a store in memory, leases that expire on the test's clock, and
- * a fan-out. It has no log and no members, so calls take effect and are answered at once.
+ * A cluster for tests of the client: the real state machine with a store in memory, leases that expire on the
+ * test's clock, and a fan-out. It has no log and no members, so calls take effect and are answered at once.
  */
 export class MemoryCluster {
   /** How many of the next batches take effect but get no response. */
@@ -53,7 +53,10 @@ export class MemoryCluster {
   late = 0;
   /** Whether more writes and a compaction follow each batch. */
   compactsAfterBatch = false;
-  /** Whether all writes in batches are rejected, as in a store that has also used up the headroom beyond its quota. */
+  /**
+   * Whether all writes in batches are rejected, as in a store that has also used up the headroom beyond its
+   * quota.
+   */
   isFull = false;
   /** Larger writes are refused. */
   requestBytesMax = Infinity;

@@ -1,7 +1,10 @@
 import { binaryString } from "@quorate/base";
 import type { ReadView, RowIterator, ScanOptions } from "@quorate/mvcc";
 
-/** Counts what reads would cost in RocksDB: one step for each row, and one for each tombstone that a scan has to skip. Tombstones stay until a RocksDB compaction. */
+/**
+ * Counts what reads would cost in RocksDB: one step for each row, and one for each tombstone that a scan has
+ * to skip. Tombstones stay until a RocksDB compaction.
+ */
 export class MeteredView<Column extends string> implements ReadView<Column> {
   steps = 0;
   /** The keys that were deleted in the column `latest`, as binary strings. */

@@ -13,7 +13,10 @@ const NO_LEADER = serviceErrorHeaders({ code: 14, message: "etcdserver: no leade
 /** A member with a broker of its own. It passes calls on to the store, as far as its state allows. */
 export class BenchMember {
   readonly network: MemoryNetwork;
-  /** "stalled" means that the member has lost the quorum and doesn't know yet. Without a leader, it queues the calls that it doesn't reject. */
+  /**
+   * "stalled" means that the member has lost the quorum and doesn't know yet. Without a leader, it queues the
+   * calls that it doesn't reject.
+   */
   state: "serving" | "stalled" | "leaderless" = "serving";
   /** The time that each call of a batch takes. Batches are served one after the other. */
   callMs = 0;
@@ -68,7 +71,10 @@ export class BenchMember {
   }
 }
 
-/** One store behind several members, and a client with the library's real policy, in virtual time. The client begins at the first member. */
+/**
+ * One store behind several members, and a client with the library's real policy, in virtual time. The client
+ * begins at the first member.
+ */
 export class PolicyBench {
   readonly time = new VirtualTime();
   readonly cluster: MemoryCluster;

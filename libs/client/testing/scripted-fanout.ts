@@ -65,7 +65,10 @@ export class ScriptedFanout {
     }
   }
 
-  /** @param value Default: `v` and the revision. @param times How often the revision has this event. */
+  /**
+   * @param value Default: `v` and the revision.
+   * @param times How often the revision has this event.
+   */
   put(key: string, revision: number, value = `v${revision}`, times = 1): void {
     const prevRevision = (revision - 1) as Revision;
     const events = new Array<HubEvent>(times).fill(eventOf(key, revision, value));

@@ -33,8 +33,9 @@ interface LoggedEvent {
 }
 
 /**
- * A store for tests. The test writes, and a client reads and watches it through any number of fan-outs, each with a connection
- * `fanout<n>`. It keeps the whole history, and a compaction only makes it refuse old revisions.
+ * A store for tests. The test writes, and a client reads and watches it through any number of fan-outs, each
+ * with a connection `fanout<n>`. It keeps the whole history, and a compaction only makes it refuse old
+ * revisions.
  */
 export class ScriptedStore {
   revision = 1;
@@ -104,7 +105,12 @@ export class ScriptedStore {
     return this.commit({ [key]: undefined });
   }
 
-  /** Commits a transaction. @param changes New values. `undefined` deletes a key. @returns The revision. */
+  /**
+   * Commits a transaction.
+   *
+   * @param changes New values. `undefined` deletes a key.
+   * @returns The revision.
+   */
   commit(changes: Readonly<Record<string, string | undefined>>): number {
     const before = this.at(this.revision);
     const revision = this.revision + 1;

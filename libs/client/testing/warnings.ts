@@ -1,4 +1,8 @@
-/** Collects the warnings of the process during each test of a suite. @returns A function that returns their texts. */
+/**
+ * Collects the warnings of the process during each test of a suite.
+ *
+ * @returns A function that returns their texts.
+ */
 export function collectWarnings(): () => string[] {
   let spy: jest.SpyInstance;
   beforeEach(() => (spy = jest.spyOn(process, "emitWarning").mockImplementation(() => undefined)));

@@ -19,22 +19,30 @@ interface Validity {
 
 const READ_INTERVAL_MS = 2000;
 const DAY_MS = 86_400_000;
-/** A credential with less than this fraction of its lifetime left is overdue for renewal. Tools renew with a third or a fifth left. */
+/**
+ * A credential with less than this fraction of its lifetime left is overdue for renewal. Tools renew with a
+ * third or a fifth left.
+ */
 const REMAINING_LIFETIME_FRACTION_MIN = 1 / 6;
 const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
 const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
 
 let activeSource: (() => readonly CredentialFacts[]) | undefined;
 
-/** Returns the expiry of each credential with which this process logs in to other servers. Credentials that never expire are left out. */
+/**
+ * Returns the expiry of each credential with which this process logs in to other servers. Credentials that
+ * never expire are left out.
+ */
 export function credentialExpiries(): readonly CredentialFacts[] {
   return activeSource?.() ?? [];
 }
 
 /**
- * Keeps {@link credentialExpiries} current while the files are renewed. In a member, the raft-node does this for all services.
+ * Keeps {@link credentialExpiries} current while the files are renewed. In a member, the raft-node does this
+ * for all services.
  *
- * @param otherCredentials Returns credentials that are not for the brokers. It is called regularly, and must not block.
+ * @param otherCredentials Returns credentials that are not for the brokers. It is called regularly, and must
+ *   not block.
  */
 export async function watchCredentials(
   { brokerCredentials, brokerCertFile, hasOwnBroker }: CredentialOptions,
@@ -69,7 +77,10 @@ class ExpiringFile {
   #content: Buffer | undefined;
   #isReading = false;
 
-  /** @param parseValidity Returns `undefined` for a credential without an expiry, and throws if the file is incomplete. */
+  /**
+   * @param parseValidity Returns `undefined` for a credential without an expiry, and throws if the file is
+   *   incomplete.
+   */
   constructor(
     private readonly source: string,
     private readonly path: string | undefined,

@@ -5,7 +5,10 @@ import type { Logger } from "@quorate/telemetry";
 
 const CHECK_INTERVAL_MS = 1000;
 
-/** Polls files that hold a secret, to notice its rotation. A partly written secret can look like a complete one. So new contents are applied only when two checks in a row have read the same bytes. */
+/**
+ * Polls files that hold a secret, to notice its rotation. A partly written secret can look like a complete
+ * one. So new contents are applied only when two checks in a row have read the same bytes.
+ */
 export class SecretFiles implements Disposable {
   readonly #cancel: () => void;
   #lastRead: string | undefined;
@@ -13,7 +16,10 @@ export class SecretFiles implements Disposable {
   #lastWarning: string | undefined;
   #isChecking = false;
 
-  /** @param apply Called with the files' contents in the order of `paths`, at first and after each change. If it throws, the old secret stays in use. */
+  /**
+   * @param apply Called with the files' contents in the order of `paths`, at first and after each change. If
+   *   it throws, the old secret stays in use.
+   */
   constructor(
     private readonly paths: readonly string[],
     private readonly apply: (contents: readonly Buffer[]) => Promise<void> | void,

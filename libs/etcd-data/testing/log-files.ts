@@ -10,7 +10,10 @@ export type TestRecord =
 
 export const TEST_IDS = { memberId: 0xfedc_ba98_7654_3210n, clusterId: 5n } as const;
 
-/** The size of a test WAL file. Like etcd, which preallocates much more, the writer leaves the unused part filled with zeros. */
+/**
+ * The size of a test WAL file. Like etcd, which preallocates much more, the writer leaves the unused part
+ * filled with zeros.
+ */
 const FILE_BYTES = 4096;
 
 /** Writes the files of a log as etcd does it, one for each list of records. */

@@ -3,7 +3,11 @@ import { BATCH_COST, BatchLimit } from "./batch-limit";
 
 const MIB = 1024 * 1024;
 
-/** Keeps `batches` full batches on their way to a leader. @returns The means of the second half of the run. */
+/**
+ * Keeps `batches` full batches on their way to a leader.
+ *
+ * @returns The means of the second half of the run.
+ */
 function flood(limit: BatchLimit, batches: number, mibPerSecond: number, fixedMs: () => number) {
   const mean = { ms: 0, cost: 0 };
   for (let response = 0; response < 2000; response += 1) {

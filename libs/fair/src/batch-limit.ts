@@ -4,14 +4,21 @@ import type { Instant } from "@quorate/base";
 export const BATCH_COST = { min: 128 * 1024, max: 2 * 1024 * 1024 };
 /** The target latency of a batch. Batches shrink until the leader responds within this time. */
 export const BATCH_TARGET_MS = 40;
-/** If even the smallest batches miss the target, as with a slow disk or distant members, the target becomes this multiple of their latency. */
+/**
+ * If even the smallest batches miss the target, as with a slow disk or distant members, the target becomes
+ * this multiple of their latency.
+ */
 const SLOW_FACTOR = 1.5;
 /** How many responses are sampled to measure the latency of the smallest batches. */
 const PROBES = 16;
 /** A gateway's backlog report expires after this time. */
 const BACKLOG_EXPIRY_MS = 1000;
 
-/** Chooses the size limit for the batches of all gateways. The Raft log is first come, first served, so whatever waits in it delays every client. Small batches keep requests waiting in the gateways, where they are queued fairly by client. */
+/**
+ * Chooses the size limit for the batches of all gateways. The Raft log is first come, first served, so
+ * whatever waits in it delays every client. Small batches keep requests waiting in the gateways, where they
+ * are queued fairly by client.
+ */
 export class BatchLimit {
   #cost: number = BATCH_COST.max;
   /** Moving averages of the batch latency: a fast one and a slow one. */
@@ -45,7 +52,10 @@ export class BatchLimit {
     this.#backlogs.set(gateway, { client, at: now });
   }
 
-  /** Returns the cost limit for a gateway's batches. Gateways that one client floods split one limit among them, as long as another client waits elsewhere. */
+  /**
+   * Returns the cost limit for a gateway's batches. Gateways that one client floods split one limit among
+   * them, as long as another client waits elsewhere.
+   */
   costFor(gateway: bigint, now: Instant): number {
     const backlogs = this.#backlogs;
     if (backlogs.size < 2) return this.#cost;

@@ -1,6 +1,9 @@
 import { invariant, Heap, type HeapItem } from "@quorate/base";
 
-/** Identifies a flow by its name at each level, such as user, connection and prefix. All paths of one queue have the same length. */
+/**
+ * Identifies a flow by its name at each level, such as user, connection and prefix. All paths of one queue
+ * have the same length.
+ */
 export type FlowPath = readonly (string | number)[];
 
 /** The handle of a queued item, with which it can be taken or removed. */
@@ -20,7 +23,10 @@ interface Entry<T> extends Ticket<T> {
 /** Idle flows are deleted after this many new flows, so that new names can't fill the memory. */
 const NEW_FLOWS_MAX = 8192;
 
-/** A node in the tree of flows: a client, or a part of one such as a connection. It has child flows or items, never both. Its times are virtual: they count cost. */
+/**
+ * A node in the tree of flows: a client, or a part of one such as a connection. It has child flows or items,
+ * never both. Its times are virtual: they count cost.
+ */
 class Flow<T> implements HeapItem {
   /** The virtual start and finish time of the flow's next item, on its parent's clock. */
   start = 0;
@@ -32,7 +38,10 @@ class Flow<T> implements HeapItem {
   /** The item that this flow serves next. */
   first: Entry<T> | undefined;
   last: Entry<T> | undefined;
-  /** The virtual clock of the children: the service that each would have received so far, if it had never been idle. */
+  /**
+   * The virtual clock of the children: the service that each would have received so far, if it had never been
+   * idle.
+   */
   virtualTime = 0;
   children: Map<string | number, Flow<T>> | undefined;
   activeChildren: Heap<Flow<T>> | undefined;
@@ -55,11 +64,13 @@ class Flow<T> implements HeapItem {
 }
 
 /**
- * A hierarchical fair queue: flows are served in proportion to cost. At each level it picks the flow whose next item would finish first if all flows were served at the same speed.
+ * A hierarchical fair queue: flows are served in proportion to cost. At each level it picks the flow whose
+ * next item would finish first if all flows were served at the same speed.
  *
  * Invariants:
  * - The items of one path leave in the order in which they came.
- * - A flow earns no credit while it is idle, and has no debt for the service it got while no other flow waited.
+ * - A flow earns no credit while it is idle, and has no debt for the service it got while no other flow
+ *   waited.
  */
 export class FairQueue<T> {
   readonly #root = new Flow<T>(undefined);
@@ -81,7 +92,9 @@ export class FairQueue<T> {
     return this.#root.activeChildren?.items.length === 1;
   }
 
-  /** Returns the total cost of the items queued under a path. The path may be shorter than those of the items. */
+  /**
+   * Returns the total cost of the items queued under a path. The path may be shorter than those of the items.
+   */
   waitingCost(path: FlowPath = []): number {
     let flow: Flow<T> | undefined = this.#root;
     for (const name of path) flow = flow?.children?.get(name);
@@ -128,7 +141,10 @@ export class FairQueue<T> {
     propagate(this.#getOrCreateFlow(path), 0, cost);
   }
 
-  /** Returns the newest item of the flow with the largest backlog, which is the first to reject under overload. O(active flows). */
+  /**
+   * Returns the newest item of the flow with the largest backlog, which is the first to reject under
+   * overload. O(active flows).
+   */
   newestOfLargestFlow(): Ticket<T> | undefined {
     let flow = this.#root;
     while (flow.first !== undefined && flow.activeChildren !== undefined)

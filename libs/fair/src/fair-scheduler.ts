@@ -12,11 +12,17 @@ export interface Work {
   /** Above 0, in the unit of the options. */
   readonly cost: number;
   readonly run: () => void;
-  /** Called instead of `run` if the queue is over its limit. Without this function, the next queued work runs at once to make room. */
+  /**
+   * Called instead of `run` if the queue is over its limit. Without this function, the next queued work runs
+   * at once to make room.
+   */
   readonly refuse?: () => void;
 }
 
-/** Shares the CPU time of one thread fairly among clients. It runs a limited amount of work in each turn of the event loop, so the thread serves other requests in between. */
+/**
+ * Shares the CPU time of one thread fairly among clients. It runs a limited amount of work in each turn of
+ * the event loop, so the thread serves other requests in between.
+ */
 export class FairScheduler {
   readonly #waiting = new FairQueue<Work>();
   #remainingBudget: number;

@@ -9,9 +9,15 @@ export interface RateLimitOptions {
 /** How many buckets are kept. The least recently used one is evicted first. */
 const KEYS_MAX = 100_000;
 
-/** A token bucket for each key, such as a user or an address. A cost above the burst needs a full bucket, and leaves a debt. */
+/**
+ * A token bucket for each key, such as a user or an address. A cost above the burst needs a full bucket, and
+ * leaves a debt.
+ */
 export class RateLimit {
-  /** When the bucket of each key will be full again. A missing key has a full bucket. The least recently used key comes first. */
+  /**
+   * When the bucket of each key will be full again. A missing key has a full bucket. The least recently used
+   * key comes first.
+   */
   readonly #fullAt = new Map<string, Instant>();
   readonly #msPerToken: number;
 
@@ -26,7 +32,11 @@ export class RateLimit {
     return Math.max(0, untilFullMs - spareTokensMs);
   }
 
-  /** Takes the tokens if there are enough. @returns What {@link waitMs} would have returned before. */
+  /**
+   * Takes the tokens if there are enough.
+   *
+   * @returns What {@link waitMs} would have returned before.
+   */
   take(key: string, now: Instant, cost = 1): number {
     const waitMs = this.waitMs(key, now, cost);
     if (waitMs === 0) this.charge(key, now, cost);

@@ -4,11 +4,12 @@ import { open, rename, rm, writeFile, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
- * Replaces a text file atomically: a crash or power loss leaves the old file or the new one. The new file is durable when this
- * returns.
+ * Replaces a text file atomically: a crash or power loss leaves the old file or the new one. The new file is
+ * durable when this returns.
  *
  * @param mode By default, only the owner can read the file.
- * @param temporaryPath The temporary file, which is renamed to `path`. Processes that may write `path` at the same time must each give another name.
+ * @param temporaryPath The temporary file, which is renamed to `path`. Processes that may write `path` at the
+ *   same time must each give another name.
  */
 export function replaceFile(path: string, text: string, mode = 0o600, temporaryPath = `${path}.new`): void {
   // A temporary file left by a crash would keep its old permissions.
@@ -18,7 +19,10 @@ export function replaceFile(path: string, text: string, mode = 0o600, temporaryP
   syncDirectory(dirname(path));
 }
 
-/** Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not begin a second write before the end. */
+/**
+ * Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not begin a second
+ * write before the end.
+ */
 export async function replaceFileAsync(path: string, text: string): Promise<void> {
   await rm(`${path}.new`, { force: true });
   await writeFile(`${path}.new`, text, { mode: 0o600, flag: "wx", flush: true });
@@ -41,7 +45,10 @@ export async function syncDirectoryAsync(path: string): Promise<void> {
   await directory.sync();
 }
 
-/** Makes the new name of a file durable on SMB, where syncing a directory does nothing. Only a file that is open for writing is flushed there. */
+/**
+ * Makes the new name of a file durable on SMB, where syncing a directory does nothing. Only a file that is
+ * open for writing is flushed there.
+ */
 export async function syncRenamedFile(path: string): Promise<void> {
   await using file = await open(path, "r+").catch((error: unknown) => {
     if (!["EACCES", "EPERM", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
@@ -50,7 +57,10 @@ export async function syncRenamedFile(path: string): Promise<void> {
   await file.sync();
 }
 
-/** Creates a directory and its parents. Node reports most failures of a recursive `mkdir` as `ENOENT`, so this repeats the failed step to get the real error. */
+/**
+ * Creates a directory and its parents. Node reports most failures of a recursive `mkdir` as `ENOENT`, so this
+ * repeats the failed step to get the real error.
+ */
 export async function makeDirectory(path: string, mode?: number): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode });

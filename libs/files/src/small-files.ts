@@ -1,9 +1,13 @@
-// Reads files and streams with a size limit. A wrong path may lead to a disk image or to /dev/zero, which would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
+// Reads files and streams with a size limit. A wrong path may lead to a disk image or to /dev/zero, which
+// would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 
-/** The default size limit, for files with settings, certificates and keys. The largest of them are revocation lists. */
+/**
+ * The default size limit, for files with settings, certificates and keys. The largest of them are revocation
+ * lists.
+ */
 const SETTINGS_BYTES_MAX = 64 * 2 ** 20;
 const CHUNK_BYTES = 16 * 1024;
 const NEWLINE = 0x0a;
@@ -46,7 +50,11 @@ export async function readSmallFileAsync(
   return content.take();
 }
 
-/** Reads a stream to its end, such as standard input. @throws {FileTooLargeError} Or the stream's error. */
+/**
+ * Reads a stream to its end, such as standard input.
+ *
+ * @throws {FileTooLargeError} Or the stream's error.
+ */
 export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer> {
   const content = new BoundedBuffer(bytesMax, "it");
   for await (const chunk of stream) content.add(chunk);
@@ -54,7 +62,8 @@ export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMa
 }
 
 /**
- * Yields the lines of a stream without their `\n`. The last one is what follows the last `\n`, and may be empty.
+ * Yields the lines of a stream without their `\n`. The last one is what follows the last `\n`, and may be
+ * empty.
  *
  * @throws {FileTooLargeError} A line has more than `bytesMax`.
  */

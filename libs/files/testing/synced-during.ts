@@ -1,6 +1,9 @@
 import files from "node:fs/promises";
 
-/** Returns the paths under which `work` has opened a file for writing and synced it. An SMB client flushes only such files. */
+/**
+ * Returns the paths under which `work` has opened a file for writing and synced it. An SMB client flushes
+ * only such files.
+ */
 export async function syncedDuring(work: () => Promise<unknown>): Promise<string[]> {
   const synced: string[] = [];
   const { open } = files;

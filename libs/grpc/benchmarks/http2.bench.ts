@@ -1,6 +1,6 @@
 /**
- * Compares this library with `node:http2`: small unary requests per processor second of the server, each over one connection.
- * Run it with `npm run bench:parts -- http2`.
+ * Compares this library with `node:http2`: small unary requests per processor second of the server, each over
+ * one connection. Run it with `npm run bench:parts -- http2`.
  *
  * The servers run in processes of their own and take turns, so other work on the machine disturbs both alike.
  */
@@ -104,8 +104,8 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array)
 }
 
 /**
- * Sends prepared frames and only counts what comes back. Node's client would need more time than the servers. Its headers are
- * indexed after the first request, as those of gRPC clients are.
+ * Sends prepared frames and only counts what comes back. Node's client would need more time than the servers.
+ * Its headers are indexed after the first request, as those of gRPC clients are.
  */
 class Client {
   readonly #socket: Socket;

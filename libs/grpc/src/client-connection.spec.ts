@@ -50,7 +50,10 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array)
   return Buffer.concat([head, payload]);
 }
 
-/** A server that sends frames in orders which Node's doesn't. `respond` is called when the message of a request has come. */
+/**
+ * A server that sends frames in orders which Node's doesn't. `respond` is called when the message of a
+ * request has come.
+ */
 function serveFrames(respond: (socket: Socket) => unknown): Promise<GrpcConnection> {
   return connectTo(
     createTcpServer((socket) => {

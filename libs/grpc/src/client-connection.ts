@@ -58,7 +58,10 @@ export const DEADLINE_EXCEEDED_STATUS: GrpcStatus = {
 
 /** The server may send this much on a paused stream. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
-/** Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends at once. */
+/**
+ * Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends
+ * at once.
+ */
 const SESSION_MEGABYTES = 256;
 
 /** A gRPC connection to one client address. It closes itself if the server stops answering pings. */
@@ -81,7 +84,8 @@ export class GrpcConnection implements Disposable {
       hasCalls: () => this.#openStreams > 0,
       ping: () => {
         if (this.isOpen) session.ping((error) => error ?? probe.recordActivity());
-        // Node sends no ping after a GOAWAY. A call still has its deadline, but a watch must move to another connection.
+        // Node sends no ping after a GOAWAY. A call still has its deadline, but a watch must move to another
+        // connection.
         else if (this.#openCalls === this.#openStreams) probe.recordActivity();
       },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
@@ -199,7 +203,10 @@ export class GrpcConnection implements Disposable {
     this.#destroy(undefined);
   }
 
-  /** Destroys the session and the socket. The session alone would wait for a dead server to read its last frames. */
+  /**
+   * Destroys the session and the socket. The session alone would wait for a dead server to read its last
+   * frames.
+   */
   #destroy(error: Error | undefined): void {
     this.session.destroy(error);
     this.socket.destroy();

@@ -36,8 +36,8 @@ export function failureHeaders({
 }
 
 /**
- * Percent-encodes a text as gRPC demands: printable ASCII except "%" stays, and other characters become their UTF-8 bytes. So do spaces at
- * both ends, which HTTP/2 forbids (RFC 9113, section 8.2.1).
+ * Percent-encodes a text as gRPC demands: printable ASCII except "%" stays, and other characters become their
+ * UTF-8 bytes. So do spaces at both ends, which HTTP/2 forbids (RFC 9113, section 8.2.1).
  */
 export function encodeStatusMessage(text: string): string {
   return text
@@ -61,7 +61,10 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   504: GrpcCode.UNAVAILABLE,
 };
 
-/** Reads the gRPC status from the headers or trailers of a response. Returns `undefined` if the status comes later. */
+/**
+ * Reads the gRPC status from the headers or trailers of a response. Returns `undefined` if the status comes
+ * later.
+ */
 export function readGrpcStatus(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined) {

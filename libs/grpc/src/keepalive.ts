@@ -6,7 +6,10 @@ import { ErrorCode } from "./http2/frames";
 export interface KeepaliveOptions {
   /** The shortest interval between pings of a client with running calls. 0 selects grpc-go's default. */
   readonly minTimeMs: number;
-  /** The server pings a client that has been idle for this time. 0 selects grpc-go's defaults, for `timeoutMs` too. */
+  /**
+   * The server pings a client that has been idle for this time. 0 selects grpc-go's defaults, for `timeoutMs`
+   * too.
+   */
   readonly intervalMs: number;
   /** How long the client may take to answer before it is disconnected. */
   readonly timeoutMs: number;
@@ -27,8 +30,8 @@ const GRPC_INTERVAL_MS_MIN = 1000;
 const IDLE_MIN_TIME_MS = 2 * HOUR_MS;
 
 /**
- * Finds dead clients, and disconnects those that ping too often. As in etcd, clients with TLS may ping as often as they like: Go's
- * HTTP server serves them there, which doesn't count pings.
+ * Finds dead clients, and disconnects those that ping too often. As in etcd, clients with TLS may ping as
+ * often as they like: Go's HTTP server serves them there, which doesn't count pings.
  */
 export function keepAlive(
   connection: Http2Connection,
@@ -85,8 +88,8 @@ export interface PingGuardOptions {
 const STRIKES_MAX = 2;
 
 /**
- * Counts a client's pings, as grpc-go does for etcd. A client that pings too often wastes the server's time, so its connection is closed
- * with `too_many_pings`. gRPC libraries then ping less often.
+ * Counts a client's pings, as grpc-go does for etcd. A client that pings too often wastes the server's time,
+ * so its connection is closed with `too_many_pings`. gRPC libraries then ping less often.
  */
 export class PingGuard {
   #strikes = 0;

@@ -17,8 +17,8 @@ export interface MessageWriterDependencies {
 }
 
 /**
- * Writes messages to a stream. Small messages share a chunk, so the events of thousands of watchers need only a few writes. A write
- * costs more than everything else that is done for a message.
+ * Writes messages to a stream. Small messages share a chunk, so the events of thousands of watchers need only
+ * a few writes. A write costs more than everything else that is done for a message.
  */
 export class MessageWriter {
   #chunk: Buffer | undefined;
@@ -44,7 +44,8 @@ export class MessageWriter {
   /**
    * Writes one message. Its bytes are read before this returns.
    *
-   * @param followingBytes If it is above 0, the next calls complete the message with that many bytes. The parts of such a message are not copied, and pooled memory is returned once they are sent.
+   * @param followingBytes If it is above 0, the next calls complete the message with that many bytes. The
+   *   parts of such a message are not copied, and pooled memory is returned once they are sent.
    * @returns False if the caller should wait for `drained`.
    */
   write(message: Uint8Array, followingBytes = 0): boolean {
@@ -64,8 +65,9 @@ export class MessageWriter {
   }
 
   /**
-   * Writes many messages, until none is left or the reader is too slow. Messages that differ only in their heads are copied in bulk, and
-   * their heads are written afterwards. That takes a few nanoseconds for each message instead of most of a microsecond.
+   * Writes many messages, until none is left or the reader is too slow. Messages that differ only in their
+   * heads are copied in bulk, and their heads are written afterwards. That takes a few nanoseconds for each
+   * message instead of most of a microsecond.
    */
   writeShared(messages: SharedMessages): boolean {
     while (messages.remaining > 0) {

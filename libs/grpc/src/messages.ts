@@ -1,10 +1,16 @@
 import { gunzipSync, inflateSync } from "node:zlib";
 import { compactLastChunk, messageOf } from "@quorate/base";
 
-/** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
+/**
+ * A message may be larger than the largest request by this much, as in etcd. Larger messages are answered
+ * RESOURCE_EXHAUSTED.
+ */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 
-/** The size of the prefix of each message: one byte says whether the message is compressed, and four bytes have its length. */
+/**
+ * The size of the prefix of each message: one byte says whether the message is compressed, and four bytes
+ * have its length.
+ */
 export const PREFIX_BYTES = 5;
 
 /** The first byte of the prefix of a compressed message. */
@@ -31,7 +37,10 @@ const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map([
   ["deflate", inflateSync],
 ]);
 
-/** Returns the fault for an unknown `grpc-encoding`. As in grpc-go, it fails the call even if no message is compressed. */
+/**
+ * Returns the fault for an unknown `grpc-encoding`. As in grpc-go, it fails the call even if no message is
+ * compressed.
+ */
 export function encodingFault(encoding: string): MessageFault | undefined {
   if (encoding === "" || encoding === "identity" || DECOMPRESSORS.has(encoding)) return undefined;
   return {
@@ -40,7 +49,10 @@ export function encodingFault(encoding: string): MessageFault | undefined {
   };
 }
 
-/** Reads messages from the chunks of one stream. A message that is too long is refused as soon as its length is known. */
+/**
+ * Reads messages from the chunks of one stream. A message that is too long is refused as soon as its length
+ * is known.
+ */
 export class MessageReader {
   #chunks: Uint8Array[] = [];
   #bytes = 0;

@@ -1,6 +1,9 @@
 import type { Clock, Timer } from "@quorate/base";
 
-/** The keepalive times of etcdctl. Its gRPC library pings at most every 10 seconds, because servers drop clients that ping more often. */
+/**
+ * The keepalive times of etcdctl. Its gRPC library pings at most every 10 seconds, because servers drop
+ * clients that ping more often.
+ */
 const PING_AFTER_SECONDS = 10;
 const PING_TIMEOUT_SECONDS = 6;
 
@@ -12,7 +15,10 @@ export interface ProbedConnection {
 
 /** Notices a server whose machine has died without closing the connection. */
 export class ServerProbe {
-  /** The seconds since the server last sent something. They are counted in ticks, so the time in which this process was suspended doesn't count against the server. */
+  /**
+   * The seconds since the server last sent something. They are counted in ticks, so the time in which this
+   * process was suspended doesn't count against the server.
+   */
   #idleSeconds = 0;
   #timer: Timer;
 

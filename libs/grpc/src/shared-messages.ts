@@ -1,4 +1,7 @@
-/** Encoded messages that have different heads and the same tail. Events for thousands of watchers of a stream are encoded once, and a message is assembled only when the client reads it. */
+/**
+ * Encoded messages that have different heads and the same tail. Events for thousands of watchers of a stream
+ * are encoded once, and a message is assembled only when the client reads it.
+ */
 export class SharedMessages {
   #taken = 0;
   /** The bytes of all messages that were taken. */
@@ -31,7 +34,11 @@ export class SharedMessages {
     return this.heads[this.#taken]!.length + this.sharedTail.length;
   }
 
-  /** Joins and sends messages one by one until `send` returns false. @returns false if it did. */
+  /**
+   * Joins and sends messages one by one until `send` returns false.
+   *
+   * @returns false if it did.
+   */
   sendEach(send: (message: Uint8Array) => boolean): boolean {
     while (this.remaining > 0) {
       const [head] = this.takeSameLength(1);

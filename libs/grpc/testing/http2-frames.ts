@@ -40,14 +40,21 @@ export function requestHeaders(stream: number, path: string, type: string): Uint
   return http2Frame(HEADERS, END_HEADERS, stream, concatBytes(Object.entries(headers).map(literalField)));
 }
 
-/** Returns the headers of a call, followed by a reset. @param code The error code of RFC 9113. */
+/**
+ * Returns the headers of a call, followed by a reset.
+ *
+ * @param code The error code of RFC 9113.
+ */
 export function resetCall(stream: number, path: string, type: string, code: number): Uint8Array[] {
   const reason = Buffer.alloc(4);
   reason.writeUInt32BE(code);
   return [requestHeaders(stream, path, type), http2Frame(RST_STREAM, 0, stream, reason)];
 }
 
-/** Encodes a header field as a literal without indexing (RFC 7541, 6.2.2). Name and value must be shorter than 127 bytes. */
+/**
+ * Encodes a header field as a literal without indexing (RFC 7541, 6.2.2). Name and value must be shorter than
+ * 127 bytes.
+ */
 function literalField([name, value]: readonly [string, string]): Uint8Array {
   const nameBytes = utf8(name);
   const valueBytes = utf8(value);

@@ -35,7 +35,10 @@ export function frame(
   return bytes;
 }
 
-/** Encodes fields as literals, also those that no client library would send. Names and values have up to 126 bytes. */
+/**
+ * Encodes fields as literals, also those that no client library would send. Names and values have up to 126
+ * bytes.
+ */
 export function fieldBlock(fields: HeaderFields, isIndexed = false): Buffer {
   const strings = (text: string): Buffer[] => [Buffer.of(text.length), Buffer.from(text, "latin1")];
   const first = Buffer.of(isIndexed ? 0x40 : 0);
@@ -67,7 +70,11 @@ export class RawClient {
     this.connection.on("stream", serve);
   }
 
-  /** Sends the preface, empty settings and `frames`. @returns What the server answers, without the response to the settings. */
+  /**
+   * Sends the preface, empty settings and `frames`.
+   *
+   * @returns What the server answers, without the response to the settings.
+   */
   async begin(...frames: readonly Buffer[]): Promise<string[]> {
     const responses = await this.send(PREFACE, frame(FrameType.SETTINGS, 0, 0), ...frames);
     return responses.filter(

@@ -1,6 +1,9 @@
 import { sendPlainText, type HttpHandler } from "./http-exchange";
 
-/** Returns a handler that routes `GET` and `HEAD` requests by their path. As in etcd, `OPTIONS` succeeds for every path, for the CORS preflight requests of browsers. */
+/**
+ * Returns a handler that routes `GET` and `HEAD` requests by their path. As in etcd, `OPTIONS` succeeds for
+ * every path, for the CORS preflight requests of browsers.
+ */
 export function createGetRouter(routes: ReadonlyMap<string, HttpHandler>): HttpHandler {
   return (request, response) => {
     const { method } = request;
@@ -8,13 +11,14 @@ export function createGetRouter(routes: ReadonlyMap<string, HttpHandler>): HttpH
     const handler = routes.get(requestPath(request));
     if (handler === undefined) return sendPlainText(response, 404, "404 page not found\n");
     if (method === "GET" || method === "HEAD") return handler(request, response);
-    sendPlainText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd's `Allow` header names only GET
+    // etcd's `Allow` header names only GET.
+    sendPlainText(response, 405, "Method Not Allowed\n", { Allow: "GET" });
   };
 }
 
 /**
- * Returns the path of a request without the query. The target may be a whole URL (RFC 9112, section 3.2.2). Escapes and repeated slashes
- * are resolved, since clients that join URLs make `//health`.
+ * Returns the path of a request without the query. The target may be a whole URL (RFC 9112, section 3.2.2).
+ * Escapes and repeated slashes are resolved, since clients that join URLs make `//health`.
  */
 export function requestPath({ url = "" }: { readonly url?: string | undefined }): string {
   const queryStart = url.indexOf("?");

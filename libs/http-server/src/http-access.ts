@@ -1,8 +1,12 @@
 /**
- * Protects an HTTP port against cross-site requests. A browser lets any web page send a POST to any address, also to `localhost` and with the user's client certificate. It only hides the response. There are two defences:
+ * Protects an HTTP port against cross-site requests. A browser lets any web page send a POST to any address,
+ * also to `localhost` and with the user's client certificate. It only hides the response. There are two
+ * defences:
  *
  * - The browser names the page in `Origin`. That must be this server, or an origin of `--cors`.
- * - With DNS rebinding, a page points its own host name at this server, and so has the same origin. But then the `Host` header has a name that this server doesn't know. With TLS the browser notices this itself, because the certificate is for another name.
+ * - With DNS rebinding, a page points its own host name at this server, and so has the same origin. But then
+ *   the `Host` header has a name that this server doesn't know. With TLS the browser notices this itself,
+ *   because the certificate is for another name.
  *
  * Other programs send no `Origin`, and may use any name for this server.
  */
@@ -22,13 +26,21 @@ export interface AccessOptions {
   readonly corsOrigins?: readonly string[] | undefined;
   /** As in etcd, the only hosts that any request without TLS may be addressed to. `*`: all. */
   readonly hostWhitelist?: readonly string[] | undefined;
-  /** The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host names. */
+  /**
+   * The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host
+   * names.
+   */
   readonly ownUrls: readonly string[];
-  /** True if the server has no `--cors` flag and no advertised names, so that a refusal must not suggest them. */
+  /**
+   * True if the server has no `--cors` flag and no advertised names, so that a refusal must not suggest them.
+   */
   readonly lacksAccessFlags?: boolean;
 }
 
-/** Matches the health probes, which are exempt from the host check because they reveal no keys. Uptime monitors and PowerShell request them under any host name, and look like browsers. */
+/**
+ * Matches the health probes, which are exempt from the host check because they reveal no keys. Uptime
+ * monitors and PowerShell request them under any host name, and look like browsers.
+ */
 const PROBE_PATH = /^\/(?:health|(?:livez|readyz)(?:\/[\w-]+)?)(?:\?|$)/;
 
 const CORS_HEADERS: OutgoingHttpHeaders = {
@@ -47,12 +59,16 @@ export class HttpAccess {
     this.#lacksAccessFlags = lacksAccessFlags;
     this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
     this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
-    // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted anyway.
+    // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted
+    // anyway.
     const authorities = [...ownUrls, ...corsOrigins].map((url) => url.split("/")[2] ?? "");
     this.#knownNames = new Set(authorities.map(withoutPort));
   }
 
-  /** Wraps a handler: refuses the requests that this port doesn't serve, and adds CORS headers to the other responses. */
+  /**
+   * Wraps a handler: refuses the requests that this port doesn't serve, and adds CORS headers to the other
+   * responses.
+   */
   guard(handler: ConnectionHandler): ConnectionHandler {
     return (request, response, isEncrypted) => {
       const refusal = this.findRefusal(request, isEncrypted);
@@ -111,8 +127,10 @@ export class HttpAccess {
 }
 
 /**
- * Guesses from the headers whether a browser has sent the request. A browser names the origin in every request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`.
- * Some let a page replace `User-Agent`, but none lets it remove `Accept-Language`. Node's `fetch` sends that too, with `Sec-Fetch-Mode`.
+ * Guesses from the headers whether a browser has sent the request. A browser names the origin in every
+ * request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`. Some
+ * let a page replace `User-Agent`, but none lets it remove `Accept-Language`. Node's `fetch` sends that too,
+ * with `Sec-Fetch-Mode`.
  */
 function isFromBrowser({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean {
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;

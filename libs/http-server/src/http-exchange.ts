@@ -3,7 +3,10 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { utf8 } from "@quorate/base";
 
-/** A request as handlers see it, over HTTP/1 or HTTP/2. Node's `IncomingMessage` satisfies this interface, so HTTP/1 needs no wrapper. Listeners must be added before the handler returns. */
+/**
+ * A request as handlers see it, over HTTP/1 or HTTP/2. Node's `IncomingMessage` satisfies this interface, so
+ * HTTP/1 needs no wrapper. Listeners must be added before the handler returns.
+ */
 export interface HttpRequest {
   readonly method?: string | undefined;
   /** The path with the query. Some clients send a whole URL: see `pathOf`. */

@@ -9,12 +9,17 @@ export interface Http1Options {
   readonly keepAliveMs: number;
 }
 
-/** The largest headers of a request, as over HTTP/2. Node's default of 16 KiB is too small for some tokens. */
+/**
+ * The largest headers of a request, as over HTTP/2. Node's default of 16 KiB is too small for some tokens.
+ */
 const HEADER_BYTES_MAX = 64 * 1024;
 /** The longest interval between two checks for requests that have timed out. */
 const TIMEOUT_CHECK_INTERVAL_MS = 1000;
 
-/** Creates an HTTP/1 server that also responds to clients that have half-closed the connection after their request. */
+/**
+ * Creates an HTTP/1 server that also responds to clients that have half-closed the connection after their
+ * request.
+ */
 export function createHttp1Server(
   options: Http1Options,
   handler: (request: IncomingMessage, response: ServerResponse) => void,

@@ -4,13 +4,22 @@ import { lstat, unlink } from "node:fs/promises";
 import { connect, createServer, isIP, type AddressInfo, type ListenOptions, type Server } from "node:net";
 import { parseListenUrl, socketPathOf, withPort } from "@quorate/options";
 
-/** The longest path of a Unix socket. The system silently truncates longer paths (unix(7): 108 bytes with the final zero; macOS has 4 less). */
+/**
+ * The longest path of a Unix socket. The system silently truncates longer paths (unix(7): 108 bytes with the
+ * final zero; macOS has 4 less).
+ */
 const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 
-/** The ports on which this process listens at a specific host, that is, not at `0.0.0.0`. The set is global, because the listeners belong to components that don't know each other. */
+/**
+ * The ports on which this process listens at a specific host, that is, not at `0.0.0.0`. The set is global,
+ * because the listeners belong to components that don't know each other.
+ */
 const portsOfSpecificHosts = new Set<number>();
 
-/** Registers the URLs on which this process will listen. A listener on `0.0.0.0:P` normally binds IPv6 too. It doesn't if an address such as `[::1]:P` is registered, whichever of the two starts first. */
+/**
+ * Registers the URLs on which this process will listen. A listener on `0.0.0.0:P` normally binds IPv6 too. It
+ * doesn't if an address such as `[::1]:P` is registered, whichever of the two starts first.
+ */
 export function registerListenUrls(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
@@ -19,7 +28,8 @@ export function registerListenUrls(urls: readonly string[]): void {
 }
 
 /**
- * Makes `server` listen on a URL of the `listenUrl` schema. A stale socket file, whose process has exited, is replaced.
+ * Makes `server` listen on a URL of the `listenUrl` schema. A stale socket file, whose process has exited, is
+ * replaced.
  *
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.
@@ -32,7 +42,8 @@ export async function listenOn(server: Server, url: string): Promise<string> {
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
   }
-  // If `accept` fails for lack of descriptors or memory, only that connection is lost. The server keeps running.
+  // If `accept` fails for lack of descriptors or memory, only that connection is lost. The server keeps
+  // running.
   server.on("error", (error: NodeJS.ErrnoException) => {
     if (error.syscall !== "accept") throw error;
   });
@@ -40,7 +51,8 @@ export async function listenOn(server: Server, url: string): Promise<string> {
 }
 
 /**
- * Checks that each address can be bound now, so that a process can refuse to start before it has done anything. It also calls {@link registerListenUrls}.
+ * Checks that each address can be bound now, so that a process can refuse to start before it has done
+ * anything. It also calls {@link registerListenUrls}.
  *
  * @throws {ListenError} The first address that can't be used.
  */
@@ -53,7 +65,9 @@ export async function ensureAddressesFree(urls: readonly string[]): Promise<void
   }
 }
 
-/** Listens on a TCP address. As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
+/**
+ * Listens on a TCP address. As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too.
+ */
 async function listenOnTcp(server: Server, url: string): Promise<void> {
   const address = await resolveListenAddress(url);
   if (address.host !== "0.0.0.0" || portsOfSpecificHosts.has(address.port))
@@ -62,7 +76,10 @@ async function listenOnTcp(server: Server, url: string): Promise<void> {
   await startListening(server, { ...address, host: "::" }).catch(() => startListening(server, address));
 }
 
-/** Resolves the host of a listen URL. Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1 that most clients connect to. */
+/**
+ * Resolves the host of a listen URL. Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1
+ * that most clients connect to.
+ */
 async function resolveListenAddress(url: string): Promise<{ host: string; port: number }> {
   const { host, port } = parseListenUrl(url);
   if (isIP(host) !== 0) return { host, port };

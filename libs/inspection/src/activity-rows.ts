@@ -37,7 +37,9 @@ export function loadText({ total }: Activity): string {
   return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKING_WINDOW_SECONDS} seconds.`;
 }
 
-/** Returns the table of a ranking, with at most `rowsMax` rows. One further row sums up the remaining entries. */
+/**
+ * Returns the table of a ranking, with at most `rowsMax` rows. One further row sums up the remaining entries.
+ */
 export function rankingTable(
   { rankings, total }: Activity,
   ranking: Ranking,
@@ -47,7 +49,8 @@ export function rankingTable(
   const hasKeys = ranking === "connections";
   const sorted = sortedLoads(rankings[ranking], sortBy);
   const omitted = sorted.slice(rowsMax);
-  // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a lower bound.
+  // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a
+  // lower bound.
   const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omitted.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),
@@ -66,7 +69,10 @@ export function rankingTable(
   };
 }
 
-/** Returns the table of watcher counts. NATS clients watch directly at fan-outs, and are listed by name. All other clients are listed by their gateway. */
+/**
+ * Returns the table of watcher counts. NATS clients watch directly at fan-outs, and are listed by name. All
+ * other clients are listed by their gateway.
+ */
 export function watcherTable({
   natsWatchers,
   gateways,

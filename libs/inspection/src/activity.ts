@@ -95,7 +95,10 @@ export interface Slowed extends Setbacks {
 /** Statistics of the recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /** Each ranking has the top 20 by requests, by writes and by bytes, sorted by requests. `services` are the NATS clients with a name. */
+  /**
+   * Each ranking has the top 20 by requests, by writes and by bytes, sorted by requests. `services` are the
+   * NATS clients with a name.
+   */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** The statistics per second, newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
@@ -105,7 +108,10 @@ export interface Activity {
   readonly slowed: readonly Slowed[];
 }
 
-/** The age up to which a gateway's rankings count. A busy gateway reports every second, so an older report is from a gateway that has exited. */
+/**
+ * The age up to which a gateway's rankings count. A busy gateway reports every second, so an older report is
+ * from a gateway that has exited.
+ */
 const REPORT_AGE_SECONDS_MAX = 3;
 
 /** Adds up the activity of several gateways. */
@@ -135,7 +141,10 @@ export function mapRankings<T>(create: (ranking: Ranking) => T): Record<Ranking,
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, create(ranking)])) as Record<Ranking, T>;
 }
 
-/** Sums the loads with the same name, and returns the {@link topLoads}. Each sum keeps the `key` of its first load. */
+/**
+ * Sums the loads with the same name, and returns the {@link topLoads}. Each sum keeps the `key` of its first
+ * load.
+ */
 export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
     ...group[0],
@@ -145,7 +154,10 @@ export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   return topLoads(sums, ROWS_MAX);
 }
 
-/** Returns the top `countMax` loads of each sort order, sorted by requests. Taking all orders keeps many fast readers from hiding a slow writer. */
+/**
+ * Returns the top `countMax` loads of each sort order, sorted by requests. Taking all orders keeps many fast
+ * readers from hiding a slow writer.
+ */
 export function topLoads(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
   const byRequests = sortedLoads(loads, "requests");
   if (loads.length <= countMax) return byRequests;

@@ -1,4 +1,5 @@
-// The diagnostic rules that `findProblems` applies to an overview. A rule returns `undefined` if it finds nothing wrong.
+// The diagnostic rules that `findProblems` applies to an overview. A rule returns `undefined` if it finds
+// nothing wrong.
 import {
   revisionRangeText,
   otherClusterText,
@@ -45,7 +46,10 @@ const GENERAL_REMEDY =
 const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
-/** The warning for each compaction mode. A store that will be full within a day gets it once the fraction `usageRatio` of its quota is used. */
+/**
+ * The warning for each compaction mode. A store that will be full within a day gets it once the fraction
+ * `usageRatio` of its quota is used.
+ */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
   off: {
     usageRatio: 0.1,
@@ -111,7 +115,10 @@ export function alarmProblem(
       };
 }
 
-/** How long a member must be down before its removal is advised. A machine can take minutes to restart, and a removed member can't rejoin with its data. */
+/**
+ * How long a member must be down before its removal is advised. A machine can take minutes to restart, and a
+ * removed member can't rejoin with its data.
+ */
 const REMOVAL_AFTER_SECONDS = 600;
 
 /**
@@ -188,7 +195,8 @@ export function notAcknowledgingProblem({
 }
 
 /**
- * Describes a member without a leader. That member may itself be partitioned, so the text never says that the whole cluster has no leader.
+ * Describes a member without a leader. That member may itself be partitioned, so the text never says that the
+ * whole cluster has no leader.
  *
  * @param members The members as far as they are known. They decide which command the remedy names.
  */
@@ -316,7 +324,11 @@ export function otherClusterProblem({ name, state: memberState }: MemberOverview
   };
 }
 
-/** Describes a leaderless member whose data last ran at another address, and so may be a clone of a live cluster. `quorate recover` on a clone would declare the original lost, so this advice must come before the advice for a quorum loss. */
+/**
+ * Describes a leaderless member whose data last ran at another address, and so may be a clone of a live
+ * cluster. `quorate recover` on a clone would declare the original lost, so this advice must come before the
+ * advice for a quorum loss.
+ */
 export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
   const moved = members.find(({ peerUrls: listedUrls, state }) => {
     const { peerUrls = [], vacated = [] } = state?.machine ?? {};
@@ -361,7 +373,10 @@ export interface VoterStatus {
   readonly isResponding: boolean;
 }
 
-/** Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once, and removing it needs a quorum too. */
+/**
+ * Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once,
+ * and removing it needs a quorum too.
+ */
 export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem | undefined {
   const unresponsive = voters.filter(({ isResponding }) => !isResponding);
   const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
@@ -440,11 +455,17 @@ export function versionProblem(
   return { subject: "versions", state: "warning", text, remedy: "Complete the upgrade." };
 }
 
-/** The lag above which a continuous backup counts as behind, in milliseconds. The Prometheus alert has the same threshold. */
+/**
+ * The lag above which a continuous backup counts as behind, in milliseconds. The Prometheus alert has the
+ * same threshold.
+ */
 const BACKUP_LAG_MS_MAX = 60_000;
 const BACKUP_STATUS_REMEDY = "See quorate backup status.";
 
-/** Describes which writes a restore would lose now. Returns `undefined` if the backup agent doesn't report that. */
+/**
+ * Describes which writes a restore would lose now. Returns `undefined` if the backup agent doesn't report
+ * that.
+ */
 export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | undefined {
   if (lagMs === undefined) return undefined;
   if (lagMs === 0) return unconfirmed === undefined ? "every write is backed up" : undefined;
@@ -454,7 +475,10 @@ export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | und
     : `the writes of the last ${age} may not be backed up`;
 }
 
-/** Returns the reason why the agent can't confirm that its backups are restorable, without a full stop. `undefined` if they are confirmed. */
+/**
+ * Returns the reason why the agent can't confirm that its backups are restorable, without a full stop.
+ * `undefined` if they are confirmed.
+ */
 export function unconfirmedText({ unconfirmed }: BackupFacts): string | undefined {
   return unconfirmed?.replace(/\.$/, "");
 }
@@ -498,7 +522,8 @@ export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
   const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!late && !isBehind && last !== undefined) return undefined;
-  // The last failure may be long past. If `unconfirmed` is set, that is the current cause, and it has its own warning.
+  // The last failure may be long past. If `unconfirmed` is set, that is the current cause, and it has its own
+  // warning.
   const reasonSuffix =
     lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const symptom = isBehind

@@ -1,6 +1,9 @@
 import type { ClusterEvent, EventKind, RevisionTime } from "./timeline";
 
-/** A timeline event as members store and exchange it. Records with the same id merge like a CRDT: in any order, with the same result. */
+/**
+ * A timeline event as members store and exchange it. Records with the same id merge like a CRDT: in any
+ * order, with the same result.
+ */
 export interface EventRecord extends Pick<
   ClusterEvent,
   "id" | "time" | "kind" | "text" | "memberId" | "until"
@@ -41,7 +44,10 @@ export interface TimelineResponse {
   readonly cursor?: TimelineCursor | undefined;
 }
 
-/** How many events of each kind are retained, the newest ones. The limit is per kind, so that a frequent kind can't evict a rare one. */
+/**
+ * How many events of each kind are retained, the newest ones. The limit is per kind, so that a frequent kind
+ * can't evict a rare one.
+ */
 export const EVENTS_PER_KIND_MAX = 100;
 /** Frequent events are aggregated into one record for each period of this length. */
 export const AGGREGATION_PERIOD_MS = 10 * 60_000;
@@ -57,7 +63,10 @@ const WARNING_KINDS: ReadonlySet<EventKind> = new Set([
   "backup-verification-failed",
   "quota-refusals",
 ] as const);
-/** The kinds of events that only root may see. Like the details of an overview, they name keys, users and backup targets. */
+/**
+ * The kinds of events that only root may see. Like the details of an overview, they name keys, users and
+ * backup targets.
+ */
 const ROOT_ONLY_KINDS: ReadonlySet<EventKind> = new Set([
   "backup",
   "backup-failed",
@@ -71,7 +80,10 @@ export function aggregatedEventId(name: string, time: number): string {
   return `${name}/${Math.floor(time / AGGREGATION_PERIOD_MS)}`;
 }
 
-/** Merges two records of one event. The earliest record supplies the text, but in an aggregated event the latest occurrence does. */
+/**
+ * Merges two records of one event. The earliest record supplies the text, but in an aggregated event the
+ * latest occurrence does.
+ */
 export function mergeEventRecord(a: EventRecord, b: EventRecord): EventRecord {
   const order = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
   const preferred = order < 0 ? a : b;
@@ -82,7 +94,10 @@ export function mergeEventRecord(a: EventRecord, b: EventRecord): EventRecord {
   return { ...preferred, time: Math.min(a.time, b.time), counts };
 }
 
-/** Merges the records of several members, and drops the oldest of each kind beyond the limit. The result is sorted oldest first. */
+/**
+ * Merges the records of several members, and drops the oldest of each kind beyond the limit. The result is
+ * sorted oldest first.
+ */
 export function mergeEventRecords(records: Iterable<EventRecord>): EventRecord[] {
   const byId = new Map<string, EventRecord>();
   for (const record of records) {

@@ -1,4 +1,6 @@
-// Computes a cluster's fault tolerance. Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of these four components does. The web UI, `quorate top` and `quorate doctor` all show this result.
+// Computes a cluster's fault tolerance. Clients need a quorum of voters, and also a gateway, a fan-out and a
+// broker. So the cluster survives as many failures as the weakest of these four components does. The web UI,
+// `quorate top` and `quorate doctor` all show this result.
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
@@ -34,14 +36,16 @@ export function assessFaultTolerance({
     services.reduce((least, { running }) => Math.min(least, running - 1), spare),
   );
   const weakest = services.filter(({ running }) => running - 1 <= failures);
-  // Brokers that no service uses can't be seen. That matters only if more brokers would change the result, or remove a warning.
+  // Brokers that no service uses can't be seen. That matters only if more brokers would change the result, or
+  // remove a warning.
   const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
   if (failures === 0)
     return {
       failures,
-      // A development cluster has one of each on purpose, and a warning that never ends would hide other warnings.
+      // A development cluster has one of each on purpose, and a warning that never ends would hide other
+      // warnings.
       state: isDevelopment ? state : "warning",
       text: `one more failure may stop clients: only ${listText(counts)} ${counts.length === 1 ? "is" : "are"} known to run${caveat}`,
     };

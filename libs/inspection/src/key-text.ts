@@ -1,4 +1,5 @@
-// Converts keys to readable text and back. A member may escape a key of a megabyte on its event loop, so these functions allocate no object per byte.
+// Converts keys to readable text and back. A member may escape a key of a megabyte on its event loop, so
+// these functions allocate no object per byte.
 
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -15,7 +16,10 @@ const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 const CODE_POINT_MIN = { 2: 0x80, 3: 0x800, 4: 0x10000 };
 const CODE_POINT_MAX = 0x10ffff;
 
-/** Percent-encodes a key for display. Letters, digits, symbols and spaces stay, and all other bytes and `%` become `%` and two hexadecimal digits. Two different keys never have the same text. */
+/**
+ * Percent-encodes a key for display. Letters, digits, symbols and spaces stay, and all other bytes and `%`
+ * become `%` and two hexadecimal digits. Two different keys never have the same text.
+ */
 export function keyText(key: Uint8Array): string {
   const text = DECODER.decode(key);
   if (NEEDS_NO_ESCAPE.test(text)) return text;
@@ -38,7 +42,10 @@ export function keyText(key: Uint8Array): string {
 /** Spaces that a reader would overlook: at an end, beside a slash, or beside another space. */
 const HIDDEN_SPACE = /(?<=^|[ /]) | (?=$|[ /])/g;
 
-/** Prepares a {@link keyText} for a list. Spaces that are easy to overlook become `%20`, which still denotes the same key. A long key loses its middle, because the keys of a list mostly differ at their ends. */
+/**
+ * Prepares a {@link keyText} for a list. Spaces that are easy to overlook become `%20`, which still denotes
+ * the same key. A long key loses its middle, because the keys of a list mostly differ at their ends.
+ */
 export function keyLabel(text: string, lengthMax = 120): string {
   const label = text.replace(HIDDEN_SPACE, "%20");
   if (label.length <= lengthMax) return label;

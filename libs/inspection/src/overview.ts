@@ -14,7 +14,10 @@ import type { QuotaGauge } from "./quotas";
 import type { ShownRole } from "./shown-role";
 import type { NamedWatchers } from "./watchers";
 
-/** The state of a whole cluster, as one gateway sees it. It is available without a quorum. Times are milliseconds since 1970. */
+/**
+ * The state of a whole cluster, as one gateway sees it. It is available without a quorum. Times are
+ * milliseconds since 1970.
+ */
 export interface Overview {
   readonly time: number;
   /** The name of the cluster. */
@@ -22,20 +25,31 @@ export interface Overview {
   /** Empty if no member has answered yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
-  /** What auto-healing is doing or waiting for, as the leader reports it. Missing if there is nothing to heal. */
+  /**
+   * What auto-healing is doing or waiting for, as the leader reports it. Missing if there is nothing to heal.
+   */
   readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
-  /** Set while this gateway has no connection to a broker. Members that seem unresponsive may then well be running. */
+  /**
+   * Set while this gateway has no connection to a broker. Members that seem unresponsive may then well be
+   * running.
+   */
   readonly isWithoutBroker?: boolean | undefined;
   readonly serviceCounts: ServiceCounts;
   /** The cluster's origin. Missing until the gateway has received a message from a leader. */
   readonly lineage?: LineageFacts | undefined;
-  /** The details for administrators. Missing for users without the role root, because they name keys, users and clients. */
+  /**
+   * The details for administrators. Missing for users without the role root, because they name keys, users
+   * and clients.
+   */
   readonly details?: OverviewDetails;
 }
 
-/** The part of an overview that can be built from the members' statuses alone. It is all that `quorate doctor` has for an etcd cluster. */
+/**
+ * The part of an overview that can be built from the members' statuses alone. It is all that `quorate doctor`
+ * has for an etcd cluster.
+ */
 export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
   Partial<Pick<Overview, "serviceCounts">>;
 
@@ -43,7 +57,10 @@ export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
 export interface LineageFacts {
   /** A nonce that distinguishes this cluster from others with the same cluster id. */
   readonly mark?: number | undefined;
-  /** The cluster from which this one was restored or recovered, with its id in hexadecimal, and the last revision that the two share. */
+  /**
+   * The cluster from which this one was restored or recovered, with its id in hexadecimal, and the last
+   * revision that the two share.
+   */
   readonly source?:
     | {
         readonly clusterId: string;
@@ -72,7 +89,10 @@ export interface OverviewDetails {
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
-  /** The newest backup and verification that any agent has reported, including agents that have exited within the last day. */
+  /**
+   * The newest backup and verification that any agent has reported, including agents that have exited within
+   * the last day.
+   */
   readonly reportedBackups?: BackupRecency | undefined;
   /** Only with `isWithoutBroker`: the broker of the gateway's last connection. */
   readonly lostBroker?: BrokerFacts | undefined;
@@ -105,7 +125,10 @@ export interface MemberOverview {
   readonly absence?: Absence | undefined;
   /** The member's own status. Missing if the member doesn't respond. */
   readonly state?: MemberState | undefined;
-  /** Only without `state`: since when the member has been unresponsive to the leader, or else to this gateway. It may have been down for longer. */
+  /**
+   * Only without `state`: since when the member has been unresponsive to the leader, or else to this gateway.
+   * It may have been down for longer.
+   */
   readonly silentSince?: number | undefined;
 }
 
@@ -181,9 +204,15 @@ export interface MachineFacts {
   readonly vacated?: readonly string[] | undefined;
   /** The last entry of the member's log. `quorate recover` picks the most up-to-date replica by it. */
   readonly lastEntry: LogEnd;
-  /** The lineage: the identity of the member's cluster, and of the clusters that it has replaced. The cluster ids are in hexadecimal. */
+  /**
+   * The lineage: the identity of the member's cluster, and of the clusters that it has replaced. The cluster
+   * ids are in hexadecimal.
+   */
   readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
-  /** If the cluster comes from a restore or from `--force-new-cluster`: the revision of the backup or replica that it started from. */
+  /**
+   * If the cluster comes from a restore or from `--force-new-cluster`: the revision of the backup or replica
+   * that it started from.
+   */
   readonly restoredRevision?: number | undefined;
   /** The members of such a cluster that have not joined it yet, by their ids in hexadecimal. */
   readonly awaitedMembers?: readonly string[] | undefined;
@@ -214,13 +243,19 @@ export interface WitnessFacts {
   readonly half?: readonly string[] | undefined;
   /** Why this voter can't use the store. */
   readonly failure?: string | undefined;
-  /** Set if this voter has no leader, and lacks an entry that the witness records as committed. It then doesn't claim the witness. */
+  /**
+   * Set if this voter has no leader, and lacks an entry that the witness records as committed. It then
+   * doesn't claim the witness.
+   */
   readonly isBehind?: true | undefined;
 }
 
 /** How fast the store of a member fills, and how it is compacted. */
 export interface SpaceFacts {
-  /** The mode of automatic compaction. Without one: "clients" if a client has compacted in the last hour, else "off". */
+  /**
+   * The mode of automatic compaction. Without one: "clients" if a client has compacted in the last hour, else
+   * "off".
+   */
   readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
   /** The size of the store without the history that the compaction mode "space" may remove. */
   readonly keptBytes: number;
@@ -247,9 +282,15 @@ export interface GatewayFacts {
     readonly expiresAt: number;
   }[];
   readonly security: GatewaySecurity;
-  /** The addresses at which applications reach the broker that this gateway's member runs. Missing if it runs none. */
+  /**
+   * The addresses at which applications reach the broker that this gateway's member runs. Missing if it runs
+   * none.
+   */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** A sample of the applications that reach a gateway through the NATS queue group, because their client library can't choose one. */
+  /**
+   * A sample of the applications that reach a gateway through the NATS queue group, because their client
+   * library can't choose one.
+   */
   readonly queueGroupClients: readonly string[];
 }
 
@@ -275,7 +316,10 @@ export interface BackupFacts {
   readonly target: string;
   readonly late: boolean;
   readonly continuous: boolean;
-  /** The age of the oldest write that no backup has, in milliseconds; 0: there is none. Missing until a member has answered. */
+  /**
+   * The age of the oldest write that no backup has, in milliseconds; 0: there is none. Missing until a member
+   * has answered.
+   */
   readonly lagMs?: number | undefined;
   readonly last?:
     | {
@@ -293,9 +337,13 @@ export interface BackupFacts {
   readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
-  /** The ids of this cluster's history, and of those of other clusters that have backups in the same target. */
+  /**
+   * The ids of this cluster's history, and of those of other clusters that have backups in the same target.
+   */
   readonly histories?: { readonly own: string; readonly foreign: readonly string[] } | undefined;
-  /** The backups in the target that are corrupt, incomplete or unreadable, and the id of the newest of them. */
+  /**
+   * The backups in the target that are corrupt, incomplete or unreadable, and the id of the newest of them.
+   */
   readonly unusable?: { readonly count: number; readonly newest: string } | undefined;
 }
 
@@ -305,7 +353,10 @@ export interface BackupRecency {
   readonly lastVerification?: BackupFacts["lastVerification"];
 }
 
-/** The status reports that processes exchange for overviews, by kind. Members of different releases read them, so any change but an added field needs a new kind. */
+/**
+ * The status reports that processes exchange for overviews, by kind. Members of different releases read them,
+ * so any change but an added field needs a new kind.
+ */
 export interface StatusReports {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
@@ -333,7 +384,10 @@ export interface StatusReports {
     /** Only gateways of 0.4.0 read it. Without it, their overview would call this fan-out outdated. */
     readonly canBeChosen: true;
   };
-  /** A small heartbeat that each separate service sends to all members. They retain it long after the service has exited. */
+  /**
+   * A small heartbeat that each separate service sends to all members. They retain it long after the service
+   * has exited.
+   */
   readonly presence: {
     readonly kind: Exclude<ServiceOverview["kind"], "broker">;
     readonly name: string;

@@ -12,7 +12,10 @@ import { historyText } from "./usage";
 const GIB = 2 ** 30;
 const TEN_MINUTES = 600_000;
 
-/** @param roles A letter for each member: Leader, follower, down for ten minutes, absent from Raft, unstarted, or s for a learner. */
+/**
+ * @param roles A letter for each member: Leader, follower, down for ten minutes, absent from Raft, unstarted,
+ *   or s for a learner.
+ */
 function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   const members = roles.split("").map((letter, at): MemberOverview => {
     const machine = sampleMachine({ settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) });

@@ -37,7 +37,9 @@ import { isShownAsVoter } from "./shown-role";
 import { standbySiteProblems } from "./sites";
 import { summarizeWitness, witnessProblem } from "./witness";
 
-/** The median fsync latency above which a disk counts as slow. A good disk nearly always syncs within 10 ms. */
+/**
+ * The median fsync latency above which a disk counts as slow. A good disk nearly always syncs within 10 ms.
+ */
 const SYNC_MS_MAX = 25;
 const FREE_DISK_RATIO_MIN = 0.1;
 /** A disk with this much free space gets no warning, however large it is. */
@@ -45,7 +47,10 @@ const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
 const WATCH_LAG_MAX = 10_000;
-/** The clock skew above which members get a warning. It leaves a margin, because the responses for one overview may be two seconds apart. */
+/**
+ * The clock skew above which members get a warning. It leaves a margin, because the responses for one
+ * overview may be two seconds apart.
+ */
 const CLOCK_SKEW_MS_MAX = 5000;
 
 export interface HealthSummary {
@@ -82,7 +87,8 @@ export function summarizeHealth(overview: Overview): HealthSummary {
 }
 
 /**
- * Returns everything that is wrong, errors first. The web UI, `quorate top` and `quorate doctor` all show this list.
+ * Returns everything that is wrong, errors first. The web UI, `quorate top` and `quorate doctor` all show
+ * this list.
  *
  * @param context The state of the whole cluster. Needed if the overview lists only some of the members.
  */
@@ -98,9 +104,11 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
   const witness = witnessProblem(members);
-  // If the other half of the voters has claimed the witness, that is why there is no leader. So this problem comes first.
+  // If the other half of the voters has claimed the witness, that is why there is no leader. So this problem
+  // comes first.
   const witnessError = witness?.state === "error" ? witness : undefined;
-  // These members were restored to another point. The problem about the other cluster already has the advice for them.
+  // These members were restored to another point. The problem about the other cluster already has the advice
+  // for them.
   const restoredElsewhere = members
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
@@ -134,7 +142,10 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     .sort((a, b) => Number(isSplitBrain(b)) - Number(isSplitBrain(a)) || errorsFirst(a, b));
 }
 
-/** Whether a problem reports a split brain. That explains why members are missing, and the advice to remove them would be wrong. */
+/**
+ * Whether a problem reports a split brain. That explains why members are missing, and the advice to remove
+ * them would be wrong.
+ */
 function isSplitBrain(problem: Problem | undefined): boolean {
   return problem?.action?.kind === "keep-side" || problem?.action?.kind === "choose-restore";
 }
@@ -143,7 +154,10 @@ function errorsFirst(a: Problem, b: Problem): number {
   return Number(b.state === "error") - Number(a.state === "error");
 }
 
-/** Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a moment to step down, and can change nothing meanwhile. */
+/**
+ * Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a
+ * moment to step down, and can change nothing meanwhile.
+ */
 export function getRemedyContext({ members }: BasicOverview): RemedyContext {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
@@ -155,7 +169,10 @@ export function getRemedyContext({ members }: BasicOverview): RemedyContext {
   };
 }
 
-/** Whether a quorum of the voters responds. A member that responds keeps the leader from stepping down, even while it acknowledges no writes. */
+/**
+ * Whether a quorum of the voters responds. A member that responds keeps the leader from stepping down, even
+ * while it acknowledges no writes.
+ */
 function hasMajority(members: readonly MemberOverview[]): boolean {
   return (
     assessQuorum(
@@ -174,7 +191,10 @@ export function blockedQuorumProblem({ members }: BasicOverview): Problem | unde
   );
 }
 
-/** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients, settings and clocks. */
+/**
+ * Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients,
+ * settings and clocks.
+ */
 export function machineProblems({ members, details, time, watchFault }: BasicOverview): Problem[] {
   return [
     ...otherClusterProblems(members),
@@ -212,7 +232,10 @@ function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
     .slice(0, 1);
 }
 
-/** Returns at most one warning about space, because all members have the same keys. It prefers a member that reports a forecast, and among those the leader. */
+/**
+ * Returns at most one warning about space, because all members have the same keys. It prefers a member that
+ * reports a forecast, and among those the leader.
+ */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
   const rank = ({ role, state }: MemberOverview): number =>
     (state?.machine ? 2 : 0) + Number(role === "leader");
@@ -281,7 +304,8 @@ function gatewayProblems(
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // If the certificate is also a tracked credential, `credentialProblem` judges it, relative to its lifetime.
+    // If the certificate is also a tracked credential, `credentialProblem` judges it, relative to its
+    // lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
     const seconds = (expiresAt - time) / 1000;

@@ -1,4 +1,6 @@
-/** The status that every process reports about itself. Times are milliseconds since 1970, by its own clock. */
+/**
+ * The status that every process reports about itself. Times are milliseconds since 1970, by its own clock.
+ */
 export interface ProcessFacts {
   readonly host: string;
   readonly pid: number;
@@ -26,13 +28,19 @@ export interface ServiceOverview {
   readonly startedAt?: number | undefined;
   /** A human-readable summary of what the service is doing. */
   readonly work: string;
-  /** Since when the service has sent no status report. It may be down or partitioned. Without `isSeparate`, it may also have been stopped on purpose. */
+  /**
+   * Since when the service has sent no status report. It may be down or partitioned. Without `isSeparate`, it
+   * may also have been stopped on purpose.
+   */
   readonly silentSince?: number | undefined;
   /** Set if the service runs as its own process, and notifies the members of a graceful shutdown. */
   readonly isSeparate?: boolean | undefined;
 }
 
-/** How many services of each kind are known to run, in members and as separate processes. One whose report is overdue doesn't count. */
+/**
+ * How many services of each kind are known to run, in members and as separate processes. One whose report is
+ * overdue doesn't count.
+ */
 export interface ServiceCounts {
   readonly gateways: number;
   readonly fanouts: number;
@@ -48,13 +56,19 @@ export const DEVELOPMENT_BROKER = "broker1";
 /** How often a separate service sends its heartbeat to the members. */
 export const PRESENCE_INTERVAL_MS = 2000;
 
-/** A credential with an expiry, by which a process logs in to the brokers or to S3. Times are milliseconds since 1970. */
+/**
+ * A credential with an expiry, by which a process logs in to the brokers or to S3. Times are milliseconds
+ * since 1970.
+ */
 export interface CredentialFacts {
   /** The flag that names its file, or "S3". */
   readonly source: string;
   readonly path?: string | undefined;
   readonly expiresAt: number;
-  /** The time from which the credential's renewal is overdue. The shorter its lifetime, the closer this is to its expiry. */
+  /**
+   * The time from which the credential's renewal is overdue. The shorter its lifetime, the closer this is to
+   * its expiry.
+   */
   readonly renewBy: number;
 }
 

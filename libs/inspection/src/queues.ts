@@ -25,7 +25,10 @@ export interface CountedQueue extends QueueJobs {
 
 /** A work queue in an overview. */
 export interface QueueFacts extends QueueJobs {
-  /** How long the oldest ready job has waited for a worker. 0 if there is none, and missing if its age is unknown. */
+  /**
+   * How long the oldest ready job has waited for a worker. 0 if there is none, and missing if its age is
+   * unknown.
+   */
   readonly oldestSeconds?: number | undefined;
 }
 

@@ -29,7 +29,10 @@ export function isUp({ state, absence }: QuorumMember): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
-/** Whether the link between two members works. It counts as broken only if both report the other as unreachable. If only one does, the other has just started. */
+/**
+ * Whether the link between two members works. It counts as broken only if both report the other as
+ * unreachable. If only one does, the other has just started.
+ */
 export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
   const reportsUnreachable = ({ state }: QuorumMember, { id = "" }: QuorumMember): boolean =>
     state?.machine?.unreached.includes(id) === true;
@@ -37,7 +40,8 @@ export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
 }
 
 /**
- * Counts the voters that are up and can reach each other, and computes the quorum's margin. `assessFaultTolerance` adds the other services that clients need.
+ * Counts the voters that are up and can reach each other, and computes the quorum's margin.
+ * `assessFaultTolerance` adds the other services that clients need.
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */

@@ -5,7 +5,10 @@ import { quotaAmountText, type QuotaGauge, type QuotaLimitName } from "./quotas"
 const WARNING_USAGE_RATIO = 0.8;
 const PROBLEMS_MAX = 5;
 
-/** The remedy for each quota that is nearly used up. Rate limits get no warning, because a client may well use all of its rate. */
+/**
+ * The remedy for each quota that is nearly used up. Rate limits get no warning, because a client may well use
+ * all of its rate.
+ */
 const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
   bytes: "Delete keys",
   keys: "Delete keys",

@@ -2,7 +2,10 @@ import type { Problem } from "./advice";
 import { durationText, formatUtcMinute } from "./amounts";
 import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes";
 
-/** Returns a warning for each separate service that has vanished without a graceful shutdown. A member that is down is reported elsewhere. */
+/**
+ * Returns a warning for each separate service that has vanished without a graceful shutdown. A member that is
+ * down is reported elsewhere.
+ */
 export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
   return services.flatMap(({ kind, name, address, silentSince, isSeparate }) => {
     if (silentSince === undefined || isSeparate !== true) return [];

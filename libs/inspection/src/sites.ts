@@ -15,7 +15,10 @@ export interface SiteOverview {
   readonly down: readonly string[];
   /** Whether the members that are up now would keep a quorum without this site. */
   readonly isLossSurvived: boolean;
-  /** Set if the site has standbys and no voter. `lag` is that of its most up-to-date running standby, from which a failover would continue. */
+  /**
+   * Set if the site has standbys and no voter. `lag` is that of its most up-to-date running standby, from
+   * which a failover would continue.
+   */
   readonly standby?: Pick<MemberOverview, "lag"> | undefined;
   /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
@@ -51,7 +54,10 @@ export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] 
   });
 }
 
-/** Returns an error for each standby site of which no standby answers. After a failover that is the lost site, until it returns. */
+/**
+ * Returns an error for each standby site of which no standby answers. After a failover that is the lost site,
+ * until it returns.
+ */
 export function standbySiteProblems(members: readonly MemberOverview[]): Problem[] {
   return standbySitesOf(members, isShownAsVoter).flatMap((site) => {
     const standbys = members.filter((member) => member.site === site && isStandby(member));
@@ -86,7 +92,9 @@ function standbyText({ lag }: Pick<MemberOverview, "lag">): string {
     : `standby, ${numberText(lag.seconds)} s and ${numberText(lag.revisions)} revisions behind`;
 }
 
-/** Describes a site in one line: its members, whether the cluster survives its loss, and its round-trip times. */
+/**
+ * Describes a site in one line: its members, whether the cluster survives its loss, and its round-trip times.
+ */
 export function siteText(site: SiteOverview): string {
   const survives = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
   return [siteMembersText(site), survives, roundTripsText(site)].filter((part) => part !== "").join("; ");

@@ -29,7 +29,9 @@ export type EventKind =
 
 /** An entry of the timeline. */
 export interface ClusterEvent {
-  /** The event's id, which is the same on all members. An aggregated event keeps its id while its count grows. */
+  /**
+   * The event's id, which is the same on all members. An aggregated event keeps its id while its count grows.
+   */
   readonly id: string;
   readonly time: number;
   readonly kind: EventKind;

@@ -3,7 +3,10 @@ import { COMPACTION_SETTING, NO_COMPACTION, type Overview } from "./overview";
 
 /** The size of a prefix, or of a single key. */
 export interface UsageEntry {
-  /** The whole prefix or key. `%` and bytes that can't be printed are written as `%` and two hexadecimal digits. */
+  /**
+   * The whole prefix or key. `%` and bytes that can't be printed are written as `%` and two hexadecimal
+   * digits.
+   */
   readonly name: string;
   readonly isPrefix: boolean;
   readonly keys: number;
@@ -17,7 +20,10 @@ export interface UsageEntry {
 export interface Usage {
   readonly revision: number;
   readonly total: UsageEntry;
-  /** Up to 200 entries in key order. The first page also has every later entry with more than 1/32 of the bytes. */
+  /**
+   * Up to 200 entries in key order. The first page also has every later entry with more than 1/32 of the
+   * bytes.
+   */
   readonly entries: readonly UsageEntry[];
   /** The key at which the next page begins. */
   readonly next?: string | undefined;
@@ -41,9 +47,15 @@ export const USAGE_ORDERS = {
   growth: ({ growth }: UsageEntry): number => growth?.bytes ?? 0,
 } as const;
 
-/** Only a prefix with at least this fraction of the total is expanded. So a level of the tree takes about ten requests at most. */
+/**
+ * Only a prefix with at least this fraction of the total is expanded. So a level of the tree takes about ten
+ * requests at most.
+ */
 const EXPANDED_FRACTION_MIN = 0.1;
-/** Below the first level, a single key is shown only with at least this fraction of the total. One of a million equal keys would say nothing. */
+/**
+ * Below the first level, a single key is shown only with at least this fraction of the total. One of a
+ * million equal keys would say nothing.
+ */
 const SHOWN_KEY_FRACTION_MIN = 0.05;
 
 /** Returns the largest entries under `prefix` as a tree, like `du`. Each row is followed by its children. */

@@ -7,10 +7,14 @@ export interface NamedWatchers {
 /** The label for NATS clients that give no name. */
 export const UNNAMED_CLIENTS = "(no name)";
 const OTHERS = "(other)";
-/** How many names are listed. The limit bounds the cardinality, because each name is a series in Prometheus. */
+/**
+ * How many names are listed. The limit bounds the cardinality, because each name is a series in Prometheus.
+ */
 const NAMES_MAX = 100;
 
-/** Adds up the watchers of each name. Those with the most come first, and the rest share the name `(other)`. */
+/**
+ * Adds up the watchers of each name. Those with the most come first, and the rest share the name `(other)`.
+ */
 export function topWatchers(entries: Iterable<NamedWatchers>): NamedWatchers[] {
   const counts = new Map<string, number>();
   for (const { name, watchers } of entries)

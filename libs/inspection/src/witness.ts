@@ -15,7 +15,10 @@ export interface WitnessReporter extends Pick<MemberOverview, "role"> {
     { readonly machine?: { readonly witness?: WitnessFacts | undefined } | undefined } | undefined;
 }
 
-/** Combines the voters' reports about the witness. It is "open" only if every responding voter has found the same open object. Returns `undefined` if the cluster has no witness. */
+/**
+ * Combines the voters' reports about the witness. It is "open" only if every responding voter has found the
+ * same open object. Returns `undefined` if the cluster has no witness.
+ */
 export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOverview | undefined {
   const reports = members
     .filter(isShownAsVoter)

@@ -10,7 +10,9 @@ export interface FilledObject {
   readonly json: JsonObject;
 }
 
-/** Kubernetes' own test data: each version of each kind, with every field filled, as its Go code encodes it. */
+/**
+ * Kubernetes' own test data: each version of each kind, with every field filled, as its Go code encodes it.
+ */
 export function filledObjects(): FilledObject[] {
   const text = brotliDecompressSync(readFileSync(join(__dirname, "filled-objects.json.br"))).toString();
   const objects = JSON.parse(text) as { name: string; protobuf: string; json: JsonObject }[];

@@ -1,7 +1,10 @@
 import { readUint32, writeUint32 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "./types";
 
-/** Writes 8 bytes, big endian, two's complement. The target must be zero there, because "no lease" writes nothing. */
+/**
+ * Writes 8 bytes, big endian, two's complement. The target must be zero there, because "no lease" writes
+ * nothing.
+ */
 export function writeLease(target: Uint8Array, offset: number, lease: LeaseId): void {
   if (lease === NO_LEASE) return; // true for nearly every key, and avoids slow big integers
   const bits = BigInt.asUintN(64, lease);

@@ -11,7 +11,10 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
-/** The lessor's default options. The limit of expiries is the same as in etcd. The checkpoint interval differs: etcd writes no checkpoints by default. */
+/**
+ * The lessor's default options. The limit of expiries is the same as in etcd. The checkpoint interval
+ * differs: etcd writes no checkpoints by default.
+ */
 export const LESSOR_DEFAULTS = { checkpointEveryMs: 60_000, expiriesPerSecondMax: 750 } as const;
 
 /** A lease as the leader sees it. */
@@ -21,7 +24,9 @@ export interface LeaseView {
   readonly sequence: number;
   /** When the lease expires unless it is renewed, on the lessor's clock. */
   readonly deadline: number;
-  /** True if there is a checkpoint, or one was requested. Then a renewal must clear it before it is confirmed. */
+  /**
+   * True if there is a checkpoint, or one was requested. Then a renewal must clear it before it is confirmed.
+   */
   readonly checkpointed: boolean;
 }
 
@@ -34,17 +39,22 @@ interface Lease extends LeaseView {
   readonly checkpoint: LeaseTimer;
 }
 
-/** A heap entry with the time at which the lessor next checks a lease. A renewal doesn't move it, so the most frequent operation costs O(1). */
+/**
+ * A heap entry with the time at which the lessor next checks a lease. A renewal doesn't move it, so the most
+ * frequent operation costs O(1).
+ */
 interface LeaseTimer extends HeapItem {
   readonly id: LeaseId;
   dueAt: number;
 }
 
 /**
- * The deadlines of leases. Only the leader has them, in memory. Every call passes the time of a monotonic clock in milliseconds.
+ * The deadlines of leases. Only the leader has them, in memory. Every call passes the time of a monotonic
+ * clock in milliseconds.
  *
  * Invariants:
- * - A deadline only moves to later times, so no lease expires before its TTL has passed since the grant or the last renewal.
+ * - A deadline only moves to later times, so no lease expires before its TTL has passed since the grant or
+ *   the last renewal.
  * - There are no deadlines before `promote` and after `demote`.
  */
 export class Lessor {
@@ -65,8 +75,8 @@ export class Lessor {
   }
 
   /**
-   * Takes over as leader. Every lease gets its full TTL, or the remaining time of its checkpoint, plus the election timeout,
-   * because nobody could renew it without a leader. O(n log n).
+   * Takes over as leader. Every lease gets its full TTL, or the remaining time of its checkpoint, plus the
+   * election timeout, because nobody could renew it without a leader. O(n log n).
    *
    * @param now When this leader could first accept renewals.
    */
@@ -132,7 +142,8 @@ export class Lessor {
   }
 
   /**
-   * Returns at most `countMax` expired leases, earliest first. Each is returned once: the caller must end it or call `postpone`.
+   * Returns at most `countMax` expired leases, earliest first. Each is returned once: the caller must end it
+   * or call `postpone`.
    */
   takeExpired(now: number, countMax: number): LeaseView[] {
     const expired: LeaseView[] = [];
@@ -146,7 +157,10 @@ export class Lessor {
     return expired;
   }
 
-  /** Schedules a lease again that `takeExpired` returned but that was not ended. It is due again at once, unless it was renewed meanwhile. */
+  /**
+   * Schedules a lease again that `takeExpired` returned but that was not ended. It is due again at once,
+   * unless it was renewed meanwhile.
+   */
   postpone(id: LeaseId): void {
     const lease = this.#leases.get(id);
     if (lease !== undefined) this.#armExpiryTimer(lease);
@@ -161,7 +175,8 @@ export class Lessor {
       if (lease === undefined) break;
       const remainingMs = lease.deadline - now;
       if (lease.checkpointAt <= now) {
-        // The call came late and too little time is left. If the lease were added again, it would be due at once, for ever.
+        // The call came late and too little time is left. If the lease were added again, it would be due at
+        // once, for ever.
         if (remainingMs <= checkpointEveryMs) continue;
         // Rounded up, so that the next leader never shortens the lease.
         due.push({ id: lease.id, sequence: lease.sequence, remainingSeconds: Math.ceil(remainingMs / 1000) });

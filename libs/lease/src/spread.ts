@@ -2,8 +2,9 @@
 const WINDOW_MS = 1000;
 
 /**
- * Postpones deadlines so that no second has more than `perSecondMax` of them. After a change of leader all leases are refreshed at
- * once. Without this they would also expire at once, with all their keys and watch events.
+ * Postpones deadlines so that no second has more than `perSecondMax` of them. After a change of leader all
+ * leases are refreshed at once. Without this they would also expire at once, with all their keys and watch
+ * events.
  *
  * @param deadlines In milliseconds, ascending.
  * @returns The new deadlines, ascending. None is earlier than before.

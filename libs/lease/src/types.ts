@@ -10,13 +10,19 @@ export interface LeaseRecord {
   readonly id: LeaseId;
   /** The granted TTL. */
   readonly ttlSeconds: number;
-  /** Index of the log entry that granted the lease. It distinguishes the lease from an earlier one with the same id. */
+  /**
+   * Index of the log entry that granted the lease. It distinguishes the lease from an earlier one with the
+   * same id.
+   */
   readonly sequence: number;
   /** Seconds left at the last checkpoint. 0 means no checkpoint: the full TTL applies. */
   readonly remainingSeconds: number;
 }
 
-/** The remaining time of a lease, stored by a leader so that the next leader doesn't start it with its full TTL. */
+/**
+ * The remaining time of a lease, stored by a leader so that the next leader doesn't start it with its full
+ * TTL.
+ */
 export interface LeaseCheckpoint {
   readonly id: LeaseId;
   readonly sequence: number;

@@ -3,7 +3,10 @@ import type { StartWarning, RefusalReason, WaitReason } from "./advice";
 import type { BrokerNetwork, HostQuery, UnfinishedWork } from "./inputs";
 import type { Identity, MemberRecord } from "./record";
 
-/** What a starting member does next. Each step is idempotent, so the next start resumes where a killed one has ended. */
+/**
+ * What a starting member does next. Each step is idempotent, so the next start resumes where a killed one has
+ * ended.
+ */
 export type Step =
   | { readonly kind: "ask"; readonly query: HostQuery }
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
@@ -17,12 +20,14 @@ export type Step =
   | Run;
 
 /**
- * A *quarantine* moves data to another directory, and deletes nothing. It takes the applied state, all data of the raft-node, or the whole
- * member with its identity.
+ * A *quarantine* moves data to another directory, and deletes nothing. It takes the applied state, all data
+ * of the raft-node, or the whole member with its identity.
  */
 export type QuarantinedPart = "state" | "data" | "member";
 
-/** The step that pauses the start. The responses of other members are dropped after it, and requested again. */
+/**
+ * The step that pauses the start. The responses of other members are dropped after it, and requested again.
+ */
 export interface Wait {
   readonly kind: "wait";
   /** The reason to log. If `undefined`, nothing is logged. */
@@ -39,7 +44,10 @@ export interface Refusal {
   readonly record?: MemberRecord;
 }
 
-/** The step that lets the member open its data and vote. If its record says that it is fenced, `RivalClusterMonitor` keeps its Raft stopped. */
+/**
+ * The step that lets the member open its data and vote. If its record says that it is fenced,
+ * `RivalClusterMonitor` keeps its Raft stopped.
+ */
 export interface Run {
   readonly kind: "run";
   readonly identity: Identity;

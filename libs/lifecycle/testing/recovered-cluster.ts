@@ -1,4 +1,5 @@
-// The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that has recorded no revision.
+// The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover that
+// has recorded no revision.
 import type { Ancestor, Lineage } from "@quorate/lineage";
 import type { PeerServerInfo, ReviewInput, SideReport } from "../src/inputs";
 import type { Side } from "../src/record";

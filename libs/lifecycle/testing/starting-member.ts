@@ -157,7 +157,10 @@ export function matchesText(text: RegExp): { readonly text: unknown } {
   return { text: expect.stringMatching(text) };
 }
 
-/** Returns the start input of a member that has run, sees no peer, and is connected, unless the arguments say otherwise. */
+/**
+ * Returns the start input of a member that has run, sees no peer, and is connected, unless the arguments say
+ * otherwise.
+ */
 export function createStartInput(
   flags: Partial<Flags>,
   directory: Partial<DiskState> = {},
@@ -187,7 +190,9 @@ export function nextStepWithAdvice(...args: Parameters<typeof createStartInput>)
   return withAdvice(decideNext(...args), args[0]);
 }
 
-/** Adds to a step the description of its reason, the `text` of its warning, or the `texts` of its warnings. */
+/**
+ * Adds to a step the description of its reason, the `text` of its warning, or the `texts` of its warnings.
+ */
 export function withAdvice(step: Step | undefined, flags: Partial<Flags> = {}): object {
   if (step?.kind === "refuse")
     return { ...step, ...describeRefusal(step.reason, { ...FLAGS, ...flags }, "dir") };

@@ -9,7 +9,10 @@ import {
   type Lineage,
 } from "./lineage";
 
-/** The grace period of `quorate recover --keep`. The command also discards what the other side of the split brain writes in this period, before it learns of the decision. Later writes are a new split brain. */
+/**
+ * The grace period of `quorate recover --keep`. The command also discards what the other side of the split
+ * brain writes in this period, before it learns of the decision. Later writes are a new split brain.
+ */
 export const KEEP_GRACE_MS = 60_000;
 
 /**
@@ -33,7 +36,8 @@ export function ancestorsAfterRecovery(
     ...others.map(toAncestor),
     ...inherited,
   ];
-  // The ancestors of the other copies lose their forks. A backup of an earlier cluster lacks what that cluster's successors have added, so those forks don't apply.
+  // The ancestors of the other copies lose their forks. A backup of an earlier cluster lacks what that
+  // cluster's successors have added, so those forks don't apply.
   const forkless = others.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
@@ -44,7 +48,10 @@ export function ancestorsAfterRecovery(
   return limitAncestors(distinct);
 }
 
-/** Returns the ancestors of a cluster after `--force-new-cluster`. The ancestors' members can't join it with their logs, because its log may end before their fork. */
+/**
+ * Returns the ancestors of a cluster after `--force-new-cluster`. The ancestors' members can't join it with
+ * their logs, because its log may end before their fork.
+ */
 export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
   return ancestors.map((ancestor) => ({
     clusterId: ancestor.clusterId,
@@ -54,7 +61,10 @@ export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
   }));
 }
 
-/** Returns the lineage after `quorate recover --keep`, by which the operator has given up all writes of `otherSide`. */
+/**
+ * Returns the lineage after `quorate recover --keep`, by which the operator has given up all writes of
+ * `otherSide`.
+ */
 export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: number): Lineage {
   const replacedAt = Math.max(
     now + KEEP_GRACE_MS,
@@ -71,7 +81,10 @@ export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: nu
   };
 }
 
-/** Whether a successor began with the data of this ancestor. After repeated failovers, that also holds through an intermediate cluster that has added no entry. */
+/**
+ * Whether a successor began with the data of this ancestor. After repeated failovers, that also holds through
+ * an intermediate cluster that has added no entry.
+ */
 export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
   if (clusterId === source!.clusterId) return true;
   return (
@@ -82,14 +95,20 @@ export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }
   );
 }
 
-/** Drops the ancestors beyond `ANCESTORS_MAX`. The oldest one with a fork stays, because the flags of raft-nodes name that cluster. */
+/**
+ * Drops the ancestors beyond `ANCESTORS_MAX`. The oldest one with a fork stays, because the flags of
+ * raft-nodes name that cluster.
+ */
 function limitAncestors(ancestors: readonly Ancestor[]): Ancestor[] {
   const oldestWithFork = ancestors.findLastIndex(({ fork }) => fork !== undefined);
   const lastKept = Math.max(oldestWithFork, ANCESTORS_MAX - 1);
   return ancestors.filter((_, index) => index < ANCESTORS_MAX - 1 || index === lastKept);
 }
 
-/** Whether listing `ancestor` makes `other` redundant: it is the same cluster, or it has the same id and an unknown mark. */
+/**
+ * Whether listing `ancestor` makes `other` redundant: it is the same cluster, or it has the same id and an
+ * unknown mark.
+ */
 function covers(ancestor: Ancestor, other: Ancestor): boolean {
   return ancestor.clusterId === other.clusterId && [ancestor.mark, ANY_MARK].includes(other.mark);
 }

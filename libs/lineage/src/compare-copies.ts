@@ -20,7 +20,10 @@ export interface Copy {
   readonly changes?: RecentChanges | undefined;
   /** Set if the copy's member has met a leader that lacks entries which the member knows to be committed. */
   readonly hasOwnWrites?: boolean | undefined;
-  /** Whether the copy's log certainly lacks an entry. Only an open log provides this. Other copies are judged by their last entries. */
+  /**
+   * Whether the copy's log certainly lacks an entry. Only an open log provides this. Other copies are judged
+   * by their last entries.
+   */
   readonly lacksEntry?: (entry: LogEnd) => boolean;
 }
 
@@ -43,7 +46,10 @@ export function compareCopies(copy: Copy, other: Copy): Relation {
   return areSiblings ? "diverged" : "unrelated";
 }
 
-/** Returns how a copy relates to another cluster. The log of that cluster doesn't matter, only where it has branched off. */
+/**
+ * Returns how a copy relates to another cluster. The log of that cluster doesn't matter, only where it has
+ * branched off.
+ */
 export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
   return compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } });
 }
@@ -56,9 +62,13 @@ export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineag
   );
 }
 
-/** Returns the ancestors with their forks capped at `end`. A member can follow a recovery before it has the source's whole log. Until then, the end of its own log is where it leaves the former cluster. */
+/**
+ * Returns the ancestors with their forks capped at `end`. A member can follow a recovery before it has the
+ * source's whole log. Until then, the end of its own log is where it leaves the former cluster.
+ */
 export function capForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
-  // Terms keep rising through in-place recoveries, but restart with a restore. So only the forks since the last restore are comparable.
+  // Terms keep rising through in-place recoveries, but restart with a restore. So only the forks since the
+  // last restore are comparable.
   const isInLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);
   return ancestors.map((ancestor, index) => {
     const isBeyondEnd = isInLog(index) && ancestor.fork && compareLogEnds(end, ancestor.fork) < 0;
@@ -66,7 +76,10 @@ export function capForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[]
   });
 }
 
-/** Compares two logs by Raft's up-to-date rule. The term comes first, because a deposed leader may have many entries that were never committed. */
+/**
+ * Compares two logs by Raft's up-to-date rule. The term comes first, because a deposed leader may have many
+ * entries that were never committed.
+ */
 export function compareLogEnds(a: LogEnd, b: LogEnd): number {
   return a.term - b.term || a.index - b.index;
 }
@@ -76,7 +89,8 @@ function compareLogs(copy: Copy, other: Copy): Relation {
   const divergence = findDivergence(copy.changes, other.changes);
   if (order === 0) return divergence?.isConflict === true ? "diverged" : "equal";
   const [newer, older] = order > 0 ? [copy, other] : [other, copy];
-  // In correct Raft, the newer log contains every committed entry of the older one. That can fail if a disk was rolled back, and its member then helped to elect a leader.
+  // In correct Raft, the newer log contains every committed entry of the older one. That can fail if a disk
+  // was rolled back, and its member then helped to elect a leader.
   const hasOwnWrites = copy.hasOwnWrites === true || other.hasOwnWrites === true;
   const isContradicted =
     divergence === undefined
@@ -90,14 +104,15 @@ function compareLogs(copy: Copy, other: Copy): Relation {
 /** Whether the first copy lacks something that the second one knows to be committed. */
 function lacksCommitted({ last, lacksEntry, changes }: Copy, { committed }: Copy): boolean {
   const { term, index = 0, revision = 0 } = committed ?? {};
-  // Revisions are compared too, because entries that change no key can make a log long enough although it lacks the write.
+  // Revisions are compared too, because entries that change no key can make a log long enough although it
+  // lacks the write.
   if (changes !== undefined && revision >= endRevisionOf(changes)) return true;
   return last.index < index || (index > 0 && term !== undefined && lacksEntry?.({ term, index }) === true);
 }
 
 /**
- * Whether a copy of a replaced cluster goes beyond the fork, the entry from which its successor was recovered. If the fork is unknown, the
- * copy is assumed to go beyond it.
+ * Whether a copy of a replaced cluster goes beyond the fork, the entry from which its successor was
+ * recovered. If the fork is unknown, the copy is assumed to go beyond it.
  */
 export function passesFork(
   { last, committed }: Pick<Copy, "last" | "committed">,

@@ -1,4 +1,8 @@
-/** One hash for the changes of each of a copy's newest revisions. They show where two copies of a cluster diverge. Terms and indexes can't: after disks were rolled back, two leaders may have written different entries under the same term and index. */
+/**
+ * One hash for the changes of each of a copy's newest revisions. They show where two copies of a cluster
+ * diverge. Terms and indexes can't: after disks were rolled back, two leaders may have written different
+ * entries under the same term and index.
+ */
 export interface RecentChanges {
   /** The revision of the first hash. The last hash is that of the copy's last revision. */
   readonly fromRevision: number;
@@ -8,9 +12,15 @@ export interface RecentChanges {
 /** The first revision that two copies don't share. */
 export interface Divergence {
   readonly revision: number;
-  /** Whether this is certainly the first such revision. False if they differ in the oldest revision that both have a hash for, so they may diverge earlier. */
+  /**
+   * Whether this is certainly the first such revision. False if they differ in the oldest revision that both
+   * have a hash for, so they may diverge earlier.
+   */
   readonly isFirst: boolean;
-  /** True if both copies have this revision, with different changes. Otherwise one of them just ends before it. */
+  /**
+   * True if both copies have this revision, with different changes. Otherwise one of them just ends before
+   * it.
+   */
   readonly isConflict: boolean;
 }
 
@@ -18,7 +28,8 @@ export interface Divergence {
 export const FIRST_CHANGE_REVISION = 2;
 
 /**
- * Finds the first revision that two copies don't share. Returns `undefined` if their hashes cover no common revision.
+ * Finds the first revision that two copies don't share. Returns `undefined` if their hashes cover no common
+ * revision.
  *
  * @returns `undefined` if the two know no revision in common.
  */

@@ -9,7 +9,10 @@ import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
-/** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains the raft-node's directory. */
+/**
+ * A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains
+ * the raft-node's directory.
+ */
 export interface DataDirectoryHandle {
   readonly directory: string;
   readonly nodeDir: string;

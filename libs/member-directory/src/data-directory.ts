@@ -6,7 +6,10 @@ import { hasActiveLog } from "./record/record-file";
 import { readMember } from "./record/member-file";
 import { configuredDataDir, type DirectoryOptions } from "./member-directory";
 
-/** Returns whether the directory has the data of a Quorate or etcd member that has run before. The flags for a first start are then ignored. */
+/**
+ * Returns whether the directory has the data of a Quorate or etcd member that has run before. The flags for a
+ * first start are then ignored.
+ */
 export function hasData(options: DirectoryOptions): boolean {
   const dataDir = configuredDataDir(options);
   if (existsSync(join(dataDir, "member", "snap"))) return true;
@@ -17,7 +20,10 @@ export function hasData(options: DirectoryOptions): boolean {
   }
 }
 
-/** Returns the name of the cluster of a member that has run. So neither a restart nor the first start after a restore needs the token. */
+/**
+ * Returns the name of the cluster of a member that has run. So neither a restart nor the first start after a
+ * restore needs the token.
+ */
 export function storedCluster(options: DirectoryOptions): string | undefined {
   try {
     const stored = readStoredIdentity(options);

@@ -2,7 +2,10 @@ import { join } from "node:path";
 import { TAKEOVER_SUBDIRECTORY } from "./member-directory";
 import { namesWithPrefix, nextNumberedName } from "./node/numbered-directories";
 
-/** When a recovered or restored cluster replaces a member's intact data, those are moved to `former-N` in its directory. */
+/**
+ * When a recovered or restored cluster replaces a member's intact data, those are moved to `former-N` in its
+ * directory.
+ */
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */
@@ -18,7 +21,10 @@ export function formerNodeDirectories(directory: string): string[] {
   ]);
 }
 
-/** Returns the directories to which `quorate-kubeadm` may have moved data, for a restore or a rollback to etcd. */
+/**
+ * Returns the directories to which `quorate-kubeadm` may have moved data, for a restore or a rollback to
+ * etcd.
+ */
 export function replacedNodeDirectories(directory: string): string[] {
   return [
     ...namesWithPrefix(directory, "member.old-").map((name) => join(directory, name)),

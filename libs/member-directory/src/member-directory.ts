@@ -13,8 +13,8 @@ export const TAKEOVER_SUBDIRECTORY = "quorate";
 export const TAKEOVER_FILE = "takeover.json";
 
 /**
- * Returns the absolute path of a member's directory. This is `--data-dir`, except for a directory that etcd has left: there it is the
- * directory `quorate` in it, so that no file of etcd is touched.
+ * Returns the absolute path of a member's directory. This is `--data-dir`, except for a directory that etcd
+ * has left: there it is the directory `quorate` in it, so that no file of etcd is touched.
  */
 export function memberDirectory(options: DirectoryOptions): string {
   return resolveMemberDirectory(configuredDataDir(options));
@@ -26,13 +26,19 @@ export function resolveMemberDirectory(directory: string): string {
     : directory;
 }
 
-/** Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run there. */
+/**
+ * Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run
+ * there.
+ */
 export function etcdDirectory(options: DirectoryOptions): string | undefined {
   const dataDir = configuredDataDir(options);
   return isEtcdDirectory(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
-/** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
+/**
+ * Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that
+ * exists.
+ */
 export function configuredDataDir({ dataDir, name }: DirectoryOptions): string {
   return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
 }
@@ -42,14 +48,20 @@ export function etcdDefaultDirectory(name: string): string | undefined {
   return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
 }
 
-/** Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away since. */
+/**
+ * Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away
+ * since.
+ */
 export function hasTakenOver(directory: string): boolean {
   return [MEMBER_FILE, TAKEOVER_FILE].some((name) =>
     existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)),
   );
 }
 
-/** Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a Quorate member's directory leaves its files there too. */
+/**
+ * Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a
+ * Quorate member's directory leaves its files there too.
+ */
 function isUntouchedEtcd(directory: string): boolean {
   return isEtcdDirectory(directory) && !existsSync(join(directory, MEMBER_FILE));
 }

@@ -9,7 +9,8 @@ import { readRecord, writeRecord } from "./record/record-file";
 import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
 
 /**
- * Returns the record of a `quorate member`. `member.json` and `recovered.json` have the parts that outlast a quarantine.
+ * Returns the record of a `quorate member`. `member.json` and `recovered.json` have the parts that outlast a
+ * quarantine.
  *
  * @param directory `--data-dir`. After a takeover, the member's own directory is inside it.
  * @throws {StoredMemberError} A file is corrupt.
@@ -27,7 +28,8 @@ export async function writeMemberRecord(directory: string, record: MemberRecord)
   const dataDir = resolveMemberDirectory(directory);
   const { identity } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  // This file is written first, because a member whose cluster is being replaced must know which cluster to join.
+  // This file is written first, because a member whose cluster is being replaced must know which cluster to
+  // join.
   writeRecoveredFile(directory, record);
   writeRecord(join(dataDir, "member"), record);
   if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? {}))

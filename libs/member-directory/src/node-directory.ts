@@ -13,7 +13,11 @@ import { isHalfRestored } from "./node/target-directory";
 import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { RECORD_FILE } from "./record-schema";
 
-/** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
+/**
+ * Returns what a raft-node's directory holds.
+ *
+ * @throws {StorageFormatError} A newer build wrote its record.
+ */
 export function readNodeDirectory(path: string): DiskState {
   const record = readRecord(path);
   return {

@@ -14,7 +14,11 @@ export interface NativeAllocator {
   trimInBackground(): void;
 }
 
-/** Tunes glibc's allocator to return freed memory. By default it keeps up to 64 MiB for each thread, and every gap between the blocks in use. The `mallopt` calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens. */
+/**
+ * Tunes glibc's allocator to return freed memory. By default it keeps up to 64 MiB for each thread, and every
+ * gap between the blocks in use. The `mallopt` calls do what the `MALLOC_*` variables would, however the
+ * process was started. With another allocator nothing happens.
+ */
 export function tuneAllocator({
   mmapThresholdBytes,
   arenas,
@@ -27,7 +31,8 @@ export function tuneAllocator({
     mallopt(M_MMAP_THRESHOLD, mmapThresholdBytes);
     mallopt(M_TRIM_THRESHOLD, 2 * mmapThresholdBytes);
     if (arenas !== undefined) mallopt(M_ARENA_MAX, arenas);
-    // Only one trim is queued at a time: a hanging disk can block the thread pool, and koffi throws once 256 calls wait.
+    // Only one trim is queued at a time: a hanging disk can block the thread pool, and koffi throws once 256
+    // calls wait.
     let isTrimming = false;
     const trimInBackground = (): void => {
       if (isTrimming) return;

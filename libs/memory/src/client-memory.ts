@@ -4,11 +4,17 @@ import type { Logger } from "@quorate/telemetry";
 /** The names of a client and of its connection, to which memory is charged. */
 type Owner = readonly [string, string];
 
-/** The last `fraction` of the memory is reserved for connections that use at most `ownFractionMax` of it, so that a flood can't lock them out. */
+/**
+ * The last `fraction` of the memory is reserved for connections that use at most `ownFractionMax` of it, so
+ * that a flood can't lock them out.
+ */
 const RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
-  /** The soft limit, which follows from `--memory-limit`. More is allowed with a warning, because the process survives it. */
+  /**
+   * The soft limit, which follows from `--memory-limit`. More is allowed with a warning, because the process
+   * survives it.
+   */
   readonly advisedBytes: number;
   /** The hard limit, which follows from the memory of the container or machine. */
   readonly bytesMax: number;
@@ -56,7 +62,8 @@ export class ClientMemory {
   }
 
   /**
-   * Reserves memory for watchers that the gateway has admitted and the fan-out has not yet counted. Without it, a burst would take the reserve.
+   * Reserves memory for watchers that the gateway has admitted and the fan-out has not yet counted. Without
+   * it, a burst would take the reserve.
    *
    * @param bytes Negative when the watchers were created, or will not be.
    */
@@ -64,7 +71,10 @@ export class ClientMemory {
     this.#pendingBytes += bytes;
   }
 
-  /** Returns the map key of an owner. The last one is cached, because the watchers of one owner come in bursts. */
+  /**
+   * Returns the map key of an owner. The last one is cached, because the watchers of one owner come in
+   * bursts.
+   */
   #keyOf(owner: Owner): string {
     if (this.#lastOwner?.owner !== owner) this.#lastOwner = { owner, name: owner.join(" ") };
     return this.#lastOwner.name;

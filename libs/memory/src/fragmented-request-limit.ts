@@ -3,10 +3,11 @@ import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
 /**
- * Counts the requests that arrive in fragments over NATS against the limit for incomplete requests, but only under memory pressure.
+ * Counts the requests that arrive in fragments over NATS against the limit for incomplete requests, but only
+ * under memory pressure.
  *
- * With enough memory they don't count. The client library sends the first part of each of its requests before any second part, so a
- * harmless burst of requests would exceed the limit for a moment, and be refused.
+ * With enough memory they don't count. The client library sends the first part of each of its requests before
+ * any second part, so a harmless burst of requests would exceed the limit for a moment, and be refused.
  */
 export function fragmentedRequestLimit(
   incomplete: IncompleteRequests,

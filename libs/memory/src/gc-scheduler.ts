@@ -3,7 +3,9 @@ import { setAlignedTimer, type Clock } from "@quorate/base";
 export interface GcSchedulerOptions {
   /** How much garbage a thread may hold when memory is scarce. See `MemoryBudget`. */
   readonly garbageBytes: number;
-  /** How long a thread must be idle before its heap is shrunk. See `MemoryBudget`. Default: {@link IDLE_MS}. */
+  /**
+   * How long a thread must be idle before its heap is shrunk. See `MemoryBudget`. Default: {@link IDLE_MS}.
+   */
   readonly shrinkAfterMs?: number | undefined;
 }
 
@@ -16,7 +18,8 @@ export interface HeapUsage {
 /**
  * The kind of a garbage collection.
  * - "young": a minor collection, of the young generation.
- * - "all": a full collection. V8 then drops much of its optimized code, which takes about a second of CPU time to compile again.
+ * - "all": a full collection. V8 then drops much of its optimized code, which takes about a second of CPU
+ *   time to compile again.
  * - "shrink": like "all", and the free pages go back to the system.
  */
 export type GcKind = "young" | "all" | "shrink";
@@ -33,26 +36,42 @@ export interface GcSchedulerDependencies {
   readonly onChecked?: () => void;
 }
 
-/** The interval between two checks of the heap. It is short while the heap grows fast, and longest in a process with much headroom. */
+/**
+ * The interval between two checks of the heap. It is short while the heap grows fast, and longest in a
+ * process with much headroom.
+ */
 const CHECK_INTERVAL_MS = { min: 4, usual: 128, max: 1000 };
 /** The most garbage that a thread can make in a millisecond. */
 const GROWTH_BYTES_PER_MS_MAX = 1024 * 1024;
-/** The largest fraction of its time that a thread spends in forced full collections, unless the process is about to reach its limit. */
+/**
+ * The largest fraction of its time that a thread spends in forced full collections, unless the process is
+ * about to reach its limit.
+ */
 const FULL_GC_TIME_FRACTION_MAX = 0.25;
 /** A thread that allocates less than {@link IDLE_BYTES} in this time is idle. */
 const IDLE_MS = 2000;
 const IDLE_BYTES = 1024 * 1024;
-/** How much a thread must have allocated since the last shrink before it shrinks again. Shrinking pauses the thread. */
+/**
+ * How much a thread must have allocated since the last shrink before it shrinks again. Shrinking pauses the
+ * thread.
+ */
 const WORK_BYTES = 8 * 1024 * 1024;
-/** The largest heap that is shrunk. A larger one would pause the thread for too long, and V8 collects it incrementally later. */
+/**
+ * The largest heap that is shrunk. A larger one would pause the thread for too long, and V8 collects it
+ * incrementally later.
+ */
 const SHRINKABLE_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is checked this often, and collected if V8 has not done so
- * since the last check. V8's own collections keep the optimized code.
+ * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is checked this often, and
+ * collected if V8 has not done so since the last check. V8's own collections keep the optimized code.
  */
 const ROUTINE_MS = 300_000;
 
-/** Forces garbage collections in one thread before its garbage exceeds the budget, and shrinks the heap once the thread is idle. V8 alone lets each thread keep hundreds of MiB of garbage, mostly buffers. A hard heap limit would not count buffers, and would crash the process. */
+/**
+ * Forces garbage collections in one thread before its garbage exceeds the budget, and shrinks the heap once
+ * the thread is idle. V8 alone lets each thread keep hundreds of MiB of garbage, mostly buffers. A hard heap
+ * limit would not count buffers, and would crash the process.
+ */
 export class GcScheduler {
   #checkIntervalMs = CHECK_INTERVAL_MS.usual;
   #bytes: number;
@@ -97,7 +116,10 @@ export class GcScheduler {
     else clock.setTimer(this.#checkIntervalMs, next);
   }
 
-  /** Measures the heap, and collects garbage if needed. Long synchronous work must call this itself, because it blocks the timer. */
+  /**
+   * Measures the heap, and collects garbage if needed. Long synchronous work must call this itself, because
+   * it blocks the timer.
+   */
   check(): void {
     const usage = this.dependencies.measure();
     const change = totalBytes(usage) - this.#bytes;
@@ -125,7 +147,10 @@ export class GcScheduler {
     this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeMs);
   }
 
-  /** Returns how much garbage is tolerated now. Collections cost time, and objects that survive two young ones need a full one. So garbage may use a part of the headroom. */
+  /**
+   * Returns how much garbage is tolerated now. Collections cost time, and objects that survive two young ones
+   * need a full one. So garbage may use a part of the headroom.
+   */
   #toleratedGarbageBytes(): number {
     return Math.max(this.options.garbageBytes, this.dependencies.headroomBytes() / 3);
   }
@@ -163,7 +188,8 @@ export class GcScheduler {
 
   #isIdleAfterWork(change: number): boolean {
     const now = this.dependencies.clock.now();
-    // A shrinking heap means that V8 has collected. That is no work, but it hides what was allocated before, so the idle period restarts.
+    // A shrinking heap means that V8 has collected. That is no work, but it hides what was allocated before,
+    // so the idle period restarts.
     if (change < 0) this.#idleSince = now;
     else this.#recentBytes += change;
     if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;

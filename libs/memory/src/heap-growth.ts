@@ -2,8 +2,9 @@ import { setAlignedInterval, type Clock } from "@quorate/base";
 import { CPU_SAMPLE_MS, type QuietMs } from "./quiet-time";
 
 /**
- * How much a heap may grow before V8's next full collection, in percent. A busy process needs the large value, or it would collect several
- * times a second. With that value, the heap of a quiet process would grow beyond the size up to which `GcScheduler` collects it routinely.
+ * How much a heap may grow before V8's next full collection, in percent. A busy process needs the large
+ * value, or it would collect several times a second. With that value, the heap of a quiet process would grow
+ * beyond the size up to which `GcScheduler` collects it routinely.
  */
 const GROWTH_PERCENT = { busy: 300, quiet: 40 };
 const QUIET_AFTER_MS = 60_000;

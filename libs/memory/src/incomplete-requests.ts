@@ -21,7 +21,10 @@ export interface IncompleteRequest {
   giveUp(reason: "too-late" | "too-many"): void;
 }
 
-/** The least progress per timeout. A large request over a slow network may take longer than the timeout, as long as this many bytes arrive within each. */
+/**
+ * The least progress per timeout. A large request over a slow network may take longer than the timeout, as
+ * long as this many bytes arrive within each.
+ */
 export const PROGRESS_BYTES = 64 * 1024;
 
 /** A request with this multiple of the average size counts as well ahead of the others. */
@@ -48,7 +51,11 @@ interface HostRequests {
   bytes: number;
 }
 
-/** Limits the memory for requests that have arrived only in part, over any protocol. This defends against slow-request attacks. Above the limit, the oldest request of the host with the most buffered bytes is refused, because real clients send the rest at once. */
+/**
+ * Limits the memory for requests that have arrived only in part, over any protocol. This defends against
+ * slow-request attacks. Above the limit, the oldest request of the host with the most buffered bytes is
+ * refused, because real clients send the rest at once.
+ */
 export class IncompleteRequests {
   readonly #hosts = new Map<string | undefined, HostRequests>();
   /** The requests of all hosts, ordered by the time of their last progress. */
@@ -109,7 +116,10 @@ export class IncompleteRequests {
     this.#timer = undefined;
   }
 
-  /** Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood would let none finish. */
+  /**
+   * Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood
+   * would let none finish.
+   */
   #pickVictim(): IncompleteRequest {
     const host = [...this.#hosts.values()].reduce((largest, other) =>
       other.bytes > largest.bytes ? other : largest,

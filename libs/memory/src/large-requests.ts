@@ -3,7 +3,10 @@ import { FairQueue, type Ticket } from "@quorate/fair";
 import type { FlowKey } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 
-/** How much of a large request a client may send before it is admitted. This is the initial flow-control window of HTTP/2. */
+/**
+ * How much of a large request a client may send before it is admitted. This is the initial flow-control
+ * window of HTTP/2.
+ */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
 /** A request whose size is known, and whose client waits for the permission to send the rest. */
@@ -20,17 +23,27 @@ interface Admission {
   readonly since: Instant;
 }
 
-/** The limit on the total size of admitted requests under memory pressure. It is small enough for the write queue to hold them all. */
+/**
+ * The limit on the total size of admitted requests under memory pressure. It is small enough for the write
+ * queue to hold them all.
+ */
 const PRESSURE_BYTES_MAX = 3 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 500;
-/** An admitted request that hasn't fully arrived after this time stops counting against the limit, so that a slow client blocks no other. It may still arrive. */
+/**
+ * An admitted request that hasn't fully arrived after this time stops counting against the limit, so that a
+ * slow client blocks no other. It may still arrive.
+ */
 const ARRIVAL_TIMEOUT_MS = 2000;
 /** A request that has waited for this long is refused. */
 const WAIT_MS_MAX = 20_000;
 /** The delay after which the client of a refused request should retry. */
 export const RETRY_AFTER_MS = 1000;
 
-/** Admission control for large requests: clients may send them only as fast as earlier ones complete. If all sent at once, a small memory would fill with half-received requests, and the gateway would spend its time reading what it has to refuse. */
+/**
+ * Admission control for large requests: clients may send them only as fast as earlier ones complete. If all
+ * sent at once, a small memory would fill with half-received requests, and the gateway would spend its time
+ * reading what it has to refuse.
+ */
 export class LargeRequests {
   readonly #queue = new FairQueue<LargeRequest>();
   readonly #waiting = new Map<

@@ -3,10 +3,16 @@ import { hardMemoryLimit, resolveMemoryLimit, type MemoryLimit } from "./memory-
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The baseline memory of a warmed-up member and its broker, for code and long-lived objects. Only the rest of the limit can be divided. */
+/**
+ * The baseline memory of a warmed-up member and its broker, for code and long-lived objects. Only the rest of
+ * the limit can be divided.
+ */
 const FIXED_BYTES = 176 * MIB;
 
-/** The smallest memory for which sizes are computed. A container below the minimum limit gets smaller sizes, down to those for this much. */
+/**
+ * The smallest memory for which sizes are computed. A container below the minimum limit gets smaller sizes,
+ * down to those for this much.
+ */
 const SIZED_BYTES_MIN = 256 * MIB;
 
 /** The peak memory of one lease, which it reaches while a new leader loads it. */
@@ -27,9 +33,15 @@ export interface CacheBudget {
 /** The sizes of everything that takes much memory, in bytes unless the name says otherwise. */
 export interface MemoryBudget {
   readonly limit: MemoryLimit;
-  /** The RSS at which memory pressure begins: the process collects garbage at once, and accepts little new work. */
+  /**
+   * The RSS at which memory pressure begins: the process collects garbage at once, and accepts little new
+   * work.
+   */
   readonly pressureBytes: number;
-  /** The RSS at which memory is critical: the process also disconnects the clients with the most unread responses. */
+  /**
+   * The RSS at which memory is critical: the process also disconnects the clients with the most unread
+   * responses.
+   */
   readonly criticalBytes: number;
 
   readonly stateMemtableBytes: number;
@@ -37,7 +49,10 @@ export interface MemoryBudget {
   readonly blockCacheBytes: number;
   readonly logMemtableBytes: number;
   readonly logCacheBytes: number;
-  /** The cache of the newest Raft entries. It exceeds `inflightBytes`, so that the next entries for a slow follower are still in memory. */
+  /**
+   * The cache of the newest Raft entries. It exceeds `inflightBytes`, so that the next entries for a slow
+   * follower are still in memory.
+   */
   readonly entryCacheBytes: number;
   readonly keyValueCache: CacheBudget;
   /** The pool of buffers that large responses reuse. */
@@ -52,18 +67,30 @@ export interface MemoryBudget {
   readonly queueBytes: number;
   /** Requests that have arrived only in part, at all ports. */
   readonly incompleteBytes: number;
-  /** The large requests that clients may be sending at the same time. Further ones wait. `undefined` means no limit, which saves a round trip. */
+  /**
+   * The large requests that clients may be sending at the same time. Further ones wait. `undefined` means no
+   * limit, which saves a round trip.
+   */
   readonly largeRequestBytes: number | undefined;
   readonly largeResponseBytes: number;
   /** The changes that the applier collects before it writes them. An entry with more is written in steps. */
   readonly applyStepBytes: number;
-  /** The key-values that the applier reads for the responses of one batch. Further ones are read while they are sent. */
+  /**
+   * The key-values that the applier reads for the responses of one batch. Further ones are read while they
+   * are sent.
+   */
   readonly applyResponseBytes: number;
-  /** The largest response that is buffered in full: by the gateway to send it over NATS or as JSON, and by the applier to sort it in one pass. */
+  /**
+   * The largest response that is buffered in full: by the gateway to send it over NATS or as JSON, and by the
+   * applier to sort it in one pass.
+   */
   readonly wholeResponseBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
-  /** The event buffers of all watch streams together. A new stream gets this, divided by the number of streams. */
+  /**
+   * The event buffers of all watch streams together. A new stream gets this, divided by the number of
+   * streams.
+   */
   readonly watchWindowsBytes: number;
   /** The buffered chunks of all running snapshot transfers and backups together. */
   readonly transferBytes: number;
@@ -79,23 +106,38 @@ export interface MemoryBudget {
   readonly youngBytes: number;
   /** How much garbage one thread may hold under memory pressure, buffers included. */
   readonly garbageBytes: number;
-  /** An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the next burst by a tenth. */
+  /**
+   * An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the
+   * next burst by a tenth.
+   */
   readonly shrinkAfterMs: number;
-  /** The mmap threshold of `malloc`: a freed block of this size returns to the system at once. Smaller ones are reused, which is faster. */
+  /**
+   * The mmap threshold of `malloc`: a freed block of this size returns to the system at once. Smaller ones
+   * are reused, which is faster.
+   */
   readonly mmapThresholdBytes: number;
   /** The number of `malloc` arenas. `undefined` means one for each thread, which is faster. */
   readonly arenas: number | undefined;
 
-  /** By how much the broker's heap may grow between two collections, in percent. So the broker's memory follows its number of connections. */
+  /**
+   * By how much the broker's heap may grow between two collections, in percent. So the broker's memory
+   * follows its number of connections.
+   */
   readonly brokerGrowthPercent: number;
-  /** The broker's soft memory limit. Near it, the broker collects garbage continuously. It can't be changed while the broker runs, so it must allow for all connections that fit into the memory, at about 80 KiB each. */
+  /**
+   * The broker's soft memory limit. Near it, the broker collects garbage continuously. It can't be changed
+   * while the broker runs, so it must allow for all connections that fit into the memory, at about 80 KiB
+   * each.
+   */
   readonly brokerBytes: number;
   /** The messages that the broker buffers for one client that doesn't read. */
   readonly brokerPendingBytes: number;
 }
 
 /**
- * Divides the memory limit of a member into budgets. Memtables and the minimum sizes of the caches fill under any load, and take less than half. Queues and responses are overcommitted, because they are never all full at once, and `pressureBytes` keeps them within the rest. From 2 GiB on, only the caches grow.
+ * Divides the memory limit of a member into budgets. Memtables and the minimum sizes of the caches fill under
+ * any load, and take less than half. Queues and responses are overcommitted, because they are never all full
+ * at once, and `pressureBytes` keeps them within the rest. From 2 GiB on, only the caches grow.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -156,7 +198,10 @@ export function memoryBudget(
   };
 }
 
-/** Returns the budget for all memory of the container or machine. If clients exceed it, the system may kill this process. */
+/**
+ * Returns the budget for all memory of the container or machine. If clients exceed it, the system may kill
+ * this process.
+ */
 export function hardLimitBudget(): MemoryBudget {
   return memoryBudget(hardMemoryLimit());
 }

@@ -25,7 +25,8 @@ export interface AvailableMemory {
 }
 
 /**
- * Returns the effective memory limit. A container that is too small is no error: its member may have run for years, and must start after an upgrade.
+ * Returns the effective memory limit. A container that is too small is no error: its member may have run for
+ * years, and must start after an upgrade.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -55,8 +56,8 @@ function availableMemory(): AvailableMemory {
 }
 
 /**
- * Returns the lowest limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's `constrainedMemory` misses the
- * limit of a pod or a slice, and takes a reservation for a limit.
+ * Returns the lowest limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's
+ * `constrainedMemory` misses the limit of a pod or a slice, and takes a reservation for a limit.
  *
  * @param root The directory with `proc` and `sys`.
  */
@@ -66,7 +67,8 @@ export function containerMemory(root = "/"): number {
   const mount = join(root, "sys/fs/cgroup", v1Group === undefined ? "" : "memory");
   const files = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
   let lowest = Infinity;
-  // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist inside.
+  // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist
+  // inside.
   for (let group = v1Group ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
     for (const file of files)
       lowest = Math.min(lowest, Number(readSystemFile(join(mount, group, file))) || Infinity);

@@ -5,7 +5,10 @@ import type { MemoryBudget } from "./memory-budget";
 export interface MemoryPressure {
   readonly isUnderPressure: boolean;
   readonly isCritical: boolean;
-  /** Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be over before a timer fires. */
+  /**
+   * Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be
+   * over before a timer fires.
+   */
   recordAllocation(bytes: number): void;
 }
 
@@ -26,7 +29,10 @@ export interface PressureGaugeDependencies {
 /** How often free pages are returned near the limit: while the process grows, and otherwise. */
 const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
-/** Compares the RSS with the budget. The allocator's free pages never count as pressure, because the gauge trims them first. */
+/**
+ * Compares the RSS with the budget. The allocator's free pages never count as pressure, because the gauge
+ * trims them first.
+ */
 export class PressureGauge {
   /** How much more the process may allocate before it is under memory pressure. */
   headroomBytes = 0;

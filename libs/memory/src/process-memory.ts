@@ -39,7 +39,10 @@ export class ProcessMemory implements MemoryPressure {
   readonly clients: ClientMemory;
   /** The limit on partly received requests, which all ports of this process share. */
   readonly incomplete: IncompleteRequests;
-  /** Called when a client reaches one of the memory limits. The gateway of this process counts that in a metric. */
+  /**
+   * Called when a client reaches one of the memory limits. The gateway of this process counts that in a
+   * metric.
+   */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
   onPressure: () => void = () => undefined;
   readonly #sharedStats = new SharedMemoryStats();
@@ -70,7 +73,8 @@ export class ProcessMemory implements MemoryPressure {
       residentBytes: () => residentBytes() + this.#brokerRss(),
       trim: () => allocator.trim(),
     });
-    // By default V8 frees buffers some time after a collection, and counts them until the next one. Only a large budget can afford that.
+    // By default V8 frees buffers some time after a collection, and counts them until the next one. Only a
+    // large budget can afford that.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
     this.#measure();
@@ -146,7 +150,8 @@ export function incompleteRequests(): IncompleteRequests {
 }
 
 /**
- * Keeps this process within its memory limit from now on. Call it before threads start. Only the first call has an effect.
+ * Keeps this process within its memory limit from now on. Call it before threads start. Only the first call
+ * has an effect.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */

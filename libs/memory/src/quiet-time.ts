@@ -4,7 +4,10 @@ export const CPU_SAMPLE_MS = 1000;
 /** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
 const BUSY_CPU_USAGE = 0.25;
 
-/** Returns for how many milliseconds the process has not been busy. Measures that save memory cost speed, so they wait for a quiet period. */
+/**
+ * Returns for how many milliseconds the process has not been busy. Measures that save memory cost speed, so
+ * they wait for a quiet period.
+ */
 export type QuietMs = () => number;
 
 /**

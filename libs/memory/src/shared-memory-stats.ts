@@ -5,7 +5,10 @@ export type ThreadName = (typeof THREADS)[number];
 
 const HEADROOM_INDEX = 2 * THREADS.length;
 
-/** Memory statistics that the threads of a process share through a `SharedArrayBuffer`. Only one thread writes each number. */
+/**
+ * Memory statistics that the threads of a process share through a `SharedArrayBuffer`. Only one thread writes
+ * each number.
+ */
 export class SharedMemoryStats {
   readonly #cells: Float64Array;
 

@@ -51,8 +51,8 @@ export function startGcScheduler(thread: ThreadName, onChecked?: () => void): Gc
 }
 
 /**
- * Returns a function that says whether there was a full collection since its last call. V8 puts a new symbol among the old objects, so
- * only a full collection clears a weak reference to it.
+ * Returns a function that says whether there was a full collection since its last call. V8 puts a new symbol
+ * among the old objects, so only a full collection clears a weak reference to it.
  */
 export function fullCollectionProbe(): () => boolean {
   let reference = new WeakRef(Symbol());
@@ -69,7 +69,8 @@ let collector = (globalThis as { gc?: Collector }).gc;
 
 function collect(collection: GcKind): void {
   if (collector === undefined) {
-    // The flag is reset at once, because V8 refuses precompiled modules while a flag is changed. If another thread resets it too early, the next call tries again.
+    // The flag is reset at once, because V8 refuses precompiled modules while a flag is changed. If another
+    // thread resets it too early, the next call tries again.
     setFlagsFromString("--expose-gc");
     collector = runInNewContext("globalThis.gc") as Collector | undefined;
     setFlagsFromString("--no-expose-gc");

@@ -5,7 +5,11 @@ import { AMPLE_BYTES } from "./memory-budget";
 import { resolveMemoryLimit } from "./memory-limit";
 import { quietTimeOfProcess } from "./quiet-time";
 
-/** How often a function is called before TurboFan optimizes it, in a process with little memory. V8's default is 3000. Optimized code saves a member about a fifth of its CPU time, but the compiler needs some tens of MiB while it works. */
+/**
+ * How often a function is called before TurboFan optimizes it, in a process with little memory. V8's default
+ * is 3000. Optimized code saves a member about a fifth of its CPU time, but the compiler needs some tens of
+ * MiB while it works.
+ */
 const LOW_MEMORY_TURBOFAN_THRESHOLD = 20_000;
 /** V8's memory reducer starts no sooner than this after the start of the process. */
 const REDUCER_DELAY_MS = 8000;
@@ -13,9 +17,14 @@ const REDUCER_DELAY_MS = 8000;
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Sets V8 flags that make full garbage collections rare in all threads. V8 also counts memory outside its heap, such as messages and rows. With a small heap, its defaults therefore run a full collection several times a second, which costs a seventh of the throughput. The second flag counts that memory together with the heap, and not against a limit of its own. That gives ten concurrent clients a tenth more throughput for lists of 5 MB. The last flag trades optimized code against memory, depending on the memory limit.
+ * Sets V8 flags that make full garbage collections rare in all threads. V8 also counts memory outside its
+ * heap, such as messages and rows. With a small heap, its defaults therefore run a full collection several
+ * times a second, which costs a seventh of the throughput. The second flag counts that memory together with
+ * the heap, and not against a limit of its own. That gives ten concurrent clients a tenth more throughput for
+ * lists of 5 MB. The last flag trades optimized code against memory, depending on the memory limit.
  *
- * Call it after the threads have started. With a changed flag, V8 refuses Node's precompiled modules and compiles them again.
+ * Call it after the threads have started. With a changed flag, V8 refuses Node's precompiled modules and
+ * compiles them again.
  *
  * @param memoryLimit The value of `--memory-limit`.
  */
@@ -31,10 +40,14 @@ export function tuneV8(memoryLimit: number | undefined): void {
   else stopMemoryReducer();
 }
 
-/** Disables V8's memory reducer. It mistakes a cluster's usual load for idleness, and would drop the optimized code about every two minutes. */
+/**
+ * Disables V8's memory reducer. It mistakes a cluster's usual load for idleness, and would drop the optimized
+ * code about every two minutes.
+ */
 function stopMemoryReducer(): void {
   if (performance.now() < REDUCER_DELAY_MS) return setFlagsFromString("--memory-reducer-gc-count=0");
-  // The reducer may have begun a collection, and V8 would abort at a lower count. So only its next rounds are postponed.
+  // The reducer may have begun a collection, and V8 would abort at a lower count. So only its next rounds are
+  // postponed.
   for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
     setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
 }

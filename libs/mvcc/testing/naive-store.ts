@@ -55,8 +55,8 @@ class RefusalError extends Error {
 }
 
 /**
- * A simple model of the key-value API: it keeps a list of all changes and replays it for every request. Tests compare the real
- * store, and etcd, with it.
+ * A simple model of the key-value API: it keeps a list of all changes and replays it for every request. Tests
+ * compare the real store, and etcd, with it.
  */
 export class NaiveStore {
   /** The existing leases. */
@@ -179,7 +179,8 @@ export class NaiveStore {
     const old = this.#stateAt(this.revision + 1).get(binaryString(request.key));
     if ((request.ignoreLease || request.ignoreValue) && old === undefined)
       throw new RefusalError({ code: "key-not-found" });
-    this.#refuseLease(request); // in a transaction the key is checked first; for a single put this was checked before
+    // In a transaction the key is checked first; for a single put this was checked before.
+    this.#refuseLease(request);
     this.#record(request.key, {
       value: request.ignoreValue ? old!.value : request.value,
       lease: request.ignoreLease ? old!.lease : request.lease,

@@ -15,7 +15,8 @@ import type { ValueLayout } from "../src/rows/value-layout";
 const SUPERSEDING_FIELD = 24;
 
 /**
- * Returns the layout of a state format, for small values. Format 2 has that of format 1, followed by {@link separateLargeValues}.
+ * Returns the layout of a state format, for small values. Format 2 has that of format 1, followed by
+ * {@link separateLargeValues}.
  *
  * @param inlineBytesMax Longer values are large. In format 4, first versions may be twice as long.
  */
@@ -26,7 +27,11 @@ export function layoutOfFormat(format: number, inlineBytesMax: number): ValueLay
   return { inlineBytesMax: limit, updatedInlineBytesMax: limit, linksValues: false };
 }
 
-/** Rewrites the large values of a store in format 1 as format 2 has stored them. @returns By how many bytes the store grows. */
+/**
+ * Rewrites the large values of a store in format 1 as format 2 has stored them.
+ *
+ * @returns By how many bytes the store grows.
+ */
 export function separateLargeValues(view: ReadView, batch: WriteBatch, inlineBytesMax: number): number {
   let growth = 0;
   const put: WriteBatch["put"] = (column, key, value) => {

@@ -146,7 +146,8 @@ export const commands: fc.Arbitrary<Exclude<NaiveCommand, { readonly kind: "rang
 );
 
 /**
- * Replaces revisions relative to the current one by absolute ones. Fixed numbers would nearly all be in the future of a short run.
+ * Replaces revisions relative to the current one by absolute ones. Fixed numbers would nearly all be in the
+ * future of a short run.
  */
 export function resolveRevisions<T>(request: T, current: number): T {
   if (Array.isArray(request)) return request.map((part) => resolveRevisions<unknown>(part, current)) as T;

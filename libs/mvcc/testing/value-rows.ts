@@ -6,7 +6,9 @@ import { isEndRowKey } from "../src/migrations/separate-values";
 
 export { holdsValue } from "../src/rows/event-row";
 
-/** The key of the event row to which a row of `latest` or `history` refers; `undefined` if it refers to none. */
+/**
+ * The key of the event row to which a row of `latest` or `history` refers; `undefined` if it refers to none.
+ */
 export function referredEventRow(
   column: "latest" | "history",
   key: Uint8Array,

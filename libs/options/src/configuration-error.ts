@@ -8,7 +8,10 @@ export interface ConfigurationProblem {
   readonly given: string | undefined;
   /** The allowed values, or the rule that is broken. */
   readonly allowed: string;
-  /** Set if the problem may be transient: the value may be right, but what it names isn't there yet, such as a file on a late mount or a DNS record. */
+  /**
+   * Set if the problem may be transient: the value may be right, but what it names isn't there yet, such as a
+   * file on a late mount or a DNS record.
+   */
   readonly isTransient?: boolean;
 }
 
@@ -26,7 +29,10 @@ export class ConfigurationError extends Error {
     );
   }
 
-  /** 64 if all problems are transient, and otherwise 2. The systemd units restart a process after 64, but not after 2. */
+  /**
+   * 64 if all problems are transient, and otherwise 2. The systemd units restart a process after 64, but not
+   * after 2.
+   */
   get exitCode(): 2 | 64 {
     return this.problems.every(({ isTransient }) => isTransient === true) ? 64 : 2;
   }
@@ -50,7 +56,9 @@ export interface OptionSummary {
   readonly isRequired: boolean;
 }
 
-/** Thrown when the user has given `--help` or `--version`. It carries the text to print, and is no failure. */
+/**
+ * Thrown when the user has given `--help` or `--version`. It carries the text to print, and is no failure.
+ */
 export class InformationRequest extends Error {
   override readonly name = "InformationRequest";
   readonly code = "information";

@@ -17,13 +17,19 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly description: string;
   /** Unit of a number: `ms`, `bytes`. */
   readonly unit?: string;
-  /** The default value. An option without one is required, unless its schema is optional. The schema checks and converts the default too. */
+  /**
+   * The default value. An option without one is required, unless its schema is optional. The schema checks
+   * and converts the default too.
+   */
   readonly default?: z.output<Schema>;
   /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
   readonly flag?: string;
   /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
-  /** A second name, with its own `QUORATE_*` variable. If both flags or both variables are set, the main name wins. */
+  /**
+   * A second name, with its own `QUORATE_*` variable. If both flags or both variables are set, the main name
+   * wins.
+   */
   readonly alias?: Alias<z.output<Schema>>;
   /** Makes the flag's value optional: the flag alone stands for this text. */
   readonly preset?: string;
@@ -120,7 +126,10 @@ export function defineOptions<const D extends OptionDefinitions>(
   return Object.assign(parse, { variables });
 }
 
-/** Parses the options of this process, or exits. Help and version go to standard output, with exit code 0. Errors go to standard error, with their exit code. */
+/**
+ * Parses the options of this process, or exits. Help and version go to standard output, with exit code 0.
+ * Errors go to standard error, with their exit code.
+ */
 export function parseOptionsOrExit<Options>(
   parse: (argv: readonly string[], env: Environment) => Options,
 ): Options {
@@ -238,7 +247,10 @@ function summarizeSetting({ flag, env, aliases, isSwitch, option }: Setting): Op
   };
 }
 
-/** Returns the description of the allowed values. An optional or transformed schema has it in the schema that it wraps. */
+/**
+ * Returns the description of the allowed values. An optional or transformed schema has it in the schema that
+ * it wraps.
+ */
 function describeAllowedValues(schema: z.ZodType): string | undefined {
   if (schema.description !== undefined) return schema.description;
   if (schema instanceof z.ZodPipe) return describeAllowedValues(schema.in as z.ZodType);

@@ -5,8 +5,9 @@ import { hostname } from "node:os";
 const NDOTS_MAX = 15;
 
 /**
- * Returns the names to query in DNS, in order, until one has records. Node applies the search domains only when it looks up addresses.
- * etcd applies them to SRV records too, by the rules of Go's resolver, which are followed here.
+ * Returns the names to query in DNS, in order, until one has records. Node applies the search domains only
+ * when it looks up addresses. etcd applies them to SRV records too, by the rules of Go's resolver, which are
+ * followed here.
  *
  * @param settings Content of `/etc/resolv.conf`.
  * @param host This machine's name. Its domain is searched if the settings name none.

@@ -8,7 +8,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
 };
-// The two signs for "micro" are escaped: one character above 255 would double the memory for the source of a program.
+// The two signs for "micro" are escaped: one character above 255 would double the memory for the source of a
+// program.
 const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g;
 
 /**

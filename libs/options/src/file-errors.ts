@@ -17,7 +17,8 @@ const REASONS: Readonly<Record<string, string>> = {
 /**
  * Explains a file system error in plain words.
  *
- * @param createdPath The path that should have been created, if any. Node reports `ENOENT` for a directory that it can't create.
+ * @param createdPath The path that should have been created, if any. Node reports `ENOENT` for a directory
+ *   that it can't create.
  */
 export function describeFileError(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;

@@ -13,7 +13,10 @@ export interface FileSystem {
   readonly path: string;
 }
 
-/** The names of file system types by their magic number. They come from Linux's include/uapi/linux/magic.h, and from its fs/ for types that are not listed there. */
+/**
+ * The names of file system types by their magic number. They come from Linux's include/uapi/linux/magic.h,
+ * and from its fs/ for types that are not listed there.
+ */
 const FILE_SYSTEM_TYPES: ReadonlyMap<number, string> = new Map([
   [0xef53, "ext4"],
   [0x58465342, "xfs"],
@@ -59,7 +62,10 @@ export function inspectFileSystem(dataDir: string): FileSystem {
   return { kind: FILE_SYSTEM_TYPES.get(magic) ?? `0x${magic.toString(16)}`, freeBytes: bavail * bsize, path };
 }
 
-/** The temporary files that a crash can leave while a member or a development cluster writes its first file. The next start replaces them. */
+/**
+ * The temporary files that a crash can leave while a member or a development cluster writes its first file.
+ * The next start replaces them.
+ */
 const UNFINISHED_FIRST_FILES = [
   "lifecycle.json.new",
   "founding.json.new",
@@ -67,7 +73,10 @@ const UNFINISHED_FIRST_FILES = [
   "topology.json.tmp",
 ];
 
-/** Lists the entries of a data directory, except `lost+found` and an unfinished first file. So a new volume counts as empty. */
+/**
+ * Lists the entries of a data directory, except `lost+found` and an unfinished first file. So a new volume
+ * counts as empty.
+ */
 export function listDataDirectory(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
@@ -81,8 +90,8 @@ export function fileSystemAdvice(kind: string): Advice | undefined {
 }
 
 /**
- * Warns if the disk would be full before the quota is reached. A member needs more space than its data: for the log, for tables
- * that RocksDB has not compacted yet, and for a second state while it fetches a snapshot.
+ * Warns if the disk would be full before the quota is reached. A member needs more space than its data: for
+ * the log, for tables that RocksDB has not compacted yet, and for a second state while it fetches a snapshot.
  *
  * @param usedBytes Size of the member's present data.
  */

@@ -1,6 +1,9 @@
 import { matching } from "./schemas";
 
-/** Matches the zone, the network interface, of a link-local IPv6 address. A URL has `%25` before it (RFC 6874), but people often write `%`. */
+/**
+ * Matches the zone, the network interface, of a link-local IPv6 address. A URL has `%25` before it (RFC
+ * 6874), but people often write `%`.
+ */
 const ZONE = /%(?:25)?([\w.-]+)(?=\])/;
 const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+(?:%[\w.-]+)?\]):\d{1,5}/.source;
 
@@ -31,19 +34,24 @@ export function parseListenUrl(url: string): ListenAddress {
   };
 }
 
-/** Returns the URL without the zone of a link-local address, which `URL` refuses and certificates don't have. */
+/**
+ * Returns the URL without the zone of a link-local address, which `URL` refuses and certificates don't have.
+ */
 export function withoutZone(url: string): string {
   return url.replace(ZONE, "");
 }
 
-/** Returns the URL with `separator` before the zone of a link-local address. An address has `%` there, and a strict URL has `%25`. */
+/**
+ * Returns the URL with `separator` before the zone of a link-local address. An address has `%` there, and a
+ * strict URL has `%25`.
+ */
 export function withZoneSeparator(url: string, separator: "%" | "%25"): string {
   return url.replace(ZONE, `${separator}$1`);
 }
 
 /**
- * Returns the path of a unix socket, or `undefined` for another URL. As in etcd, `unix://localhost:12345` is the file `localhost:12345` in
- * the working directory, and `unix:///run/etcd.sock` has an absolute path.
+ * Returns the path of a unix socket, or `undefined` for another URL. As in etcd, `unix://localhost:12345` is
+ * the file `localhost:12345` in the working directory, and `unix:///run/etcd.sock` has an absolute path.
  */
 export function socketPathOf(url: string): string | undefined {
   return /^unixs?:\/\/(.+)$/s.exec(url)?.[1];

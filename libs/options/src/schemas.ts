@@ -2,8 +2,8 @@ import { isServerAddress } from "@quorate/base";
 import * as z from "zod";
 import { parseDurationMs } from "./duration";
 
-// Schemas for values that are text in a flag or a variable. The description appears in the help text and in errors, where it
-// completes "needs …".
+// Schemas for values that are text in a flag or a variable. The description appears in the help text and in
+// errors, where it completes "needs …".
 
 /** A whole number from `min` to `max`, both included. */
 export function integer(min: number, max: number): z.ZodType<number> {
@@ -22,7 +22,10 @@ function describeRange(min: number, max: number): string {
 
 const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
 
-/** Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. Returns NaN for other text. */
+/**
+ * Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and
+ * `400M` by 1000. Returns NaN for other text.
+ */
 export function parseByteSize(input: string): number {
   const [, count, unit = " ", binary] = SIZE.exec(input) ?? [];
   const exponent = " kmgt".indexOf(unit.toLowerCase());
@@ -89,7 +92,10 @@ export function onOrOff(): z.ZodBoolean {
   return z.boolean().describe("true or false");
 }
 
-/** Returns a schema that parses text and validates the result. A default value already has its type, and is only validated. */
+/**
+ * Returns a schema that parses text and validates the result. A default value already has its type, and is
+ * only validated.
+ */
 function fromText<T>(
   parse: (text: string) => T | undefined,
   isValid: (value: T) => boolean,

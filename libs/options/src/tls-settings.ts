@@ -3,7 +3,10 @@ import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
 import { listSetFlags, type OptionsOf } from "./define-options";
 
-/** Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The last ones are so weak that OpenSSL lacks them. */
+/**
+ * Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The last ones are so
+ * weak that OpenSSL lacks them.
+ */
 const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -94,7 +97,10 @@ export const TLS_SETTINGS = {
   },
 } as const;
 
-/** The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed certificates. */
+/**
+ * The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed
+ * certificates.
+ */
 export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
   TLS_SETTINGS,
 );
@@ -106,7 +112,10 @@ type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
 /** What else {@link toTlsOptions} needs for `--auto-tls`. */
 export interface AutoTlsSettings {
-  /** The directory that stores the self-signed certificate across restarts. Without it, each start generates a new one. */
+  /**
+   * The directory that stores the self-signed certificate across restarts. Without it, each start generates a
+   * new one.
+   */
   readonly autoTlsDirectory?: string | undefined;
   /** The URLs whose hosts the certificate names. */
   readonly listenClientUrls?: readonly string[];
@@ -114,7 +123,9 @@ export interface AutoTlsSettings {
   readonly advertiseClientUrls?: readonly string[];
 }
 
-/** @returns One sentence for each invalid combination. As in etcd, files don't matter if no URL is encrypted. */
+/**
+ * @returns One sentence for each invalid combination. As in etcd, files don't matter if no URL is encrypted.
+ */
 export function checkTlsSettings(settings: TlsSettings, urls: readonly string[]): string[] {
   const { certFile, keyFile, autoTls } = settings;
   const problems: string[] = [];
@@ -141,7 +152,10 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
   return problems;
 }
 
-/** @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask for one. */
+/**
+ * @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask
+ *   for one.
+ */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
   const flags = listSetFlags(settings, [
     "trustedCaFile",

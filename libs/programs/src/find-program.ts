@@ -23,7 +23,8 @@ export function findProgram(
 /**
  * Returns the path of nats-server.
  *
- * @param ownDirectory The directory with Quorate's own copy, for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
+ * @param ownDirectory The directory with Quorate's own copy, for machines that have none on the PATH.
+ *   Default: `node_modules/.bin` of a checkout.
  */
 export function findNatsServer(
   ownDirectory = join(dirname(process.execPath), "../../.bin"),

@@ -3,9 +3,15 @@ import { createSocket } from "node:dgram";
 import { createServer, connect, type AddressInfo } from "node:net";
 
 const LOOPBACK = "127.0.0.1";
-/** The range from which `reserve` picks ports. It lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its use. */
+/**
+ * The range from which `reserve` picks ports. It lies below the ephemeral ports, so that no outgoing
+ * connection takes a chosen port before its use.
+ */
 const RESERVED_RANGE = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
-/** The range from which `choose` picks fallback ports. It lies above Linux's ephemeral ports, and away from those that people give their servers. */
+/**
+ * The range from which `choose` picks fallback ports. It lies above Linux's ephemeral ports, and away from
+ * those that people give their servers.
+ */
 const FALLBACK_RANGE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
 /**
@@ -34,7 +40,8 @@ export function freePort(host = LOOPBACK, preferred = 0): Promise<number> {
 }
 
 /**
- * Locks a port number, so that other members and clusters don't choose it before its server listens. The lock is the UDP port with the same number, which none of them uses.
+ * Locks a port number, so that other members and clusters don't choose it before its server listens. The lock
+ * is the UDP port with the same number, which none of them uses.
  *
  * @returns A function that releases the lock, or `undefined` if another process holds it.
  */
@@ -46,11 +53,17 @@ function lockPort(host: string, port: number): Promise<(() => void) | undefined>
   });
 }
 
-/** Reserves the ports of a member or a cluster. Other members and clusters don't choose them, even while their server is not listening. */
+/**
+ * Reserves the ports of a member or a cluster. Other members and clusters don't choose them, even while their
+ * server is not listening.
+ */
 export class PortReservations implements Disposable {
   readonly #releases: (() => void)[] = [];
 
-  /** Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last resort, because it could be taken before its server listens. */
+  /**
+   * Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last
+   * resort, because it could be taken before its server listens.
+   */
   async choose(host: string, preferred: readonly number[]): Promise<number> {
     const fallbackPorts = Array.from({ length: FALLBACK_RANGE.tries }, () =>
       randomInt(FALLBACK_RANGE.lowest, FALLBACK_RANGE.highest),

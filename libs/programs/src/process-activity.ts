@@ -2,7 +2,10 @@ import { readdir, readFile } from "node:fs/promises";
 
 /** What the operating system knows about an unresponsive process. */
 export interface ProcessActivity {
-  /** True if one of its threads is running, runnable, or in uninterruptible sleep, as when it waits for its memory. */
+  /**
+   * True if one of its threads is running, runnable, or in uninterruptible sleep, as when it waits for its
+   * memory.
+   */
   readonly isRunnable: boolean;
   /** The CPU time that the process has used, in milliseconds. */
   readonly cpuTimeMs: number;
@@ -12,7 +15,8 @@ export interface ProcessActivity {
 const TICK_MS = 10;
 
 /**
- * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as on all systems but Linux.
+ * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as on all systems but
+ * Linux.
  *
  * @returns `undefined` if the system doesn't tell. Only Linux does.
  */
@@ -30,7 +34,9 @@ export async function processActivity(pid: number): Promise<ProcessActivity | un
   }
 }
 
-/** Reads a `stat` file of `/proc`, and returns the fields after the program's name, which may contain spaces. */
+/**
+ * Reads a `stat` file of `/proc`, and returns the fields after the program's name, which may contain spaces.
+ */
 async function readStatFields(directory: string): Promise<string[]> {
   const text = await readFile(`${directory}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");

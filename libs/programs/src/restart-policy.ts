@@ -7,7 +7,10 @@ const WINDOW_MS = 60_000;
 const EXITS_MAX = 5;
 const BACK_OFF = { firstMs: 250, maxMs: 4000 };
 
-/** Decides when to restart a process that has exited unexpectedly. The delay grows exponentially, and after five exits within a minute the policy gives up. */
+/**
+ * Decides when to restart a process that has exited unexpectedly. The delay grows exponentially, and after
+ * five exits within a minute the policy gives up.
+ */
 export class RestartPolicy {
   #exitTimes: number[] = [];
 

@@ -11,11 +11,18 @@ export interface LaunchOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Where the output goes: a file to append to, or a callback for each line. */
   readonly output: string | ((line: string) => void);
-  /** Puts the child in its own process group. Ctrl-C then reaches only this process, which can stop its children gracefully. */
+  /**
+   * Puts the child in its own process group. Ctrl-C then reaches only this process, which can stop its
+   * children gracefully.
+   */
   readonly isDetached?: boolean;
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
-  /** Runs the program under a guard: a wrapper shell that notices when this process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. `pid` is that of the shell. Without a guard, the program is killed when this process exits, but survives if this process is killed. */
+  /**
+   * Runs the program under a guard: a wrapper shell that notices when this process exits or is killed. The
+   * guard then sends `signal` to the program, and deletes `directory`. `pid` is that of the shell. Without a
+   * guard, the program is killed when this process exits, but survives if this process is killed.
+   */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
 
@@ -27,19 +34,28 @@ export interface Exit {
   readonly reason: string;
 }
 
-/** The state of a supervised process. "restarting": it has exited unexpectedly, and will be started again. "failed": it has exited unexpectedly, and stays down. */
+/**
+ * The state of a supervised process. "restarting": it has exited unexpectedly, and will be started again.
+ * "failed": it has exited unexpectedly, and stays down.
+ */
 export type ProcessStatus = "running" | "paused" | "killed" | "restarting" | "failed";
 
 export interface SupervisionHooks {
   /** Called before each start. */
   readonly launch: () => LaunchOptions;
-  /** Called after an unexpected exit. Returns the milliseconds until the restart. With `undefined`, or without this hook, the process stays down. */
+  /**
+   * Called after an unexpected exit. Returns the milliseconds until the restart. With `undefined`, or without
+   * this hook, the process stays down.
+   */
   readonly exited?: (exit: Exit) => number | undefined;
   /** Called after each change of status or pid. */
   readonly changed?: () => void;
 }
 
-/** The shell script of a guard. Its standard input closes whenever this process exits, even if it was killed. Until then, each line on it names a signal for the program. */
+/**
+ * The shell script of a guard. Its standard input closes whenever this process exits, even if it was killed.
+ * Until then, each line on it names a signal for the program.
+ */
 const GUARD_SCRIPT =
   'last=$1; folder=$2; shift 2; exec 3<&0; "$@" 3<&- & child=$!; ' +
   '{ while read -r signal <&3; do kill -"$signal" "$child"; done; ' +
@@ -110,7 +126,8 @@ export class SupervisedProcess {
     const child = this.#child;
     if (child === undefined) return;
     this.signal("SIGKILL");
-    // The guard gets time to pass the signal on before it is killed too, because only it can reap the program.
+    // The guard gets time to pass the signal on before it is killed too, because only it can reap the
+    // program.
     const timer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
     child.once("close", () => timer.cancel());
   }
@@ -121,7 +138,8 @@ export class SupervisedProcess {
   }
 
   /**
-   * Stops the process and waits for its exit. It is not restarted. Without `signal`, it is expected to exit by itself. After `graceMs` it is killed.
+   * Stops the process and waits for its exit. It is not restarted. Without `signal`, it is expected to exit
+   * by itself. After `graceMs` it is killed.
    *
    * @returns False if it had to be killed.
    */

@@ -1,8 +1,10 @@
-// Finds the jobs of dead workers. The end of a lease deletes their keys in `taken`, and leaves nothing that leads to them.
+// Finds the jobs of dead workers. The end of a lease deletes their keys in `taken`, and leaves nothing that
+// leads to them.
 //
-// But members count the keys of a range without reading them all. So a range has abandoned jobs if it has more keys in `jobs` than in
-// `ready` and `taken`, and halving such ranges finds them. An index of the jobs in progress would cost two more writes for each job, and
-// every worker in another language would have to keep it.
+// But members count the keys of a range without reading them all. So a range has abandoned jobs if it has
+// more keys in `jobs` than in `ready` and `taken`, and halving such ranges finds them. An index of the jobs
+// in progress would cost two more writes for each job, and every worker in another language would have to
+// keep it.
 import { concatBytes } from "@quorate/base";
 import { AFTER_DIGITS, encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
@@ -19,7 +21,10 @@ export interface SearchedIds {
   readonly hasNested: boolean;
 }
 
-/** Yields the keys in `jobs` that are neither ready nor taken, without their values, in the order of their ids. */
+/**
+ * Yields the keys in `jobs` that are neither ready nor taken, without their values, in the order of their
+ * ids.
+ */
 export function findAbandonedJobs(
   { from = "", to, hasNested }: SearchedIds,
   layout: QueueLayout,

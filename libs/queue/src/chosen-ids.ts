@@ -1,6 +1,10 @@
 const GENERATED_ID_PREFIX = /^\d{16}-[0-9a-z]+-[0-9a-z]{9}~/;
 
-/** Returns the id in a job's keys. A caller-chosen id follows the one that the client library has generated, so that the job keeps its position in the queue. Slashes are escaped, because workers in other languages take the last part of a key for the id. */
+/**
+ * Returns the id in a job's keys. A caller-chosen id follows the one that the client library has generated,
+ * so that the job keeps its position in the queue. Slashes are escaped, because workers in other languages
+ * take the last part of a key for the id.
+ */
 export function withChosenId(generatedId: string, chosenId: string | undefined): string {
   return chosenId === undefined ? generatedId : `${generatedId}~${escapedId(chosenId)}`;
 }

@@ -25,7 +25,11 @@ export class JobFinder {
     private readonly store: QueueStore,
   ) {}
 
-  /** Reads the job's keys in the transaction, which then depends on them. @returns `undefined` if no job has the id. */
+  /**
+   * Reads the job's keys in the transaction, which then depends on them.
+   *
+   * @returns `undefined` if no job has the id.
+   */
   async find(tx: JobTransaction, publicId: string, choice: JobChoice): Promise<StoredJobKeys | undefined> {
     const id = await this.#resolveStoredId(tx, publicId, choice);
     if (id === undefined) return undefined;
@@ -43,7 +47,10 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /** Finds the stored id of a job by its generated part, which is all that a span shows of a chosen id by default. */
+  /**
+   * Finds the stored id of a job by its generated part, which is all that a span shows of a chosen id by
+   * default.
+   */
   async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
@@ -53,7 +60,10 @@ export class JobFinder {
     return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
   }
 
-  /** Resolves an application's id to the id in the job's keys. The key in `names` points to only one job, so older ones are searched. */
+  /**
+   * Resolves an application's id to the id in the job's keys. The key in `names` points to only one job, so
+   * older ones are searched.
+   */
   async #resolveStoredId(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
     const { layout, store } = this;
     const [job, dead, name, remembered] = await Promise.all([

@@ -13,7 +13,10 @@ export interface ChangeDependencies {
   readonly traceparent?: () => string | undefined;
 }
 
-/** The writes that change a job which no worker has. Each method returns false, and writes nothing, if the job is in the wrong state. */
+/**
+ * The writes that change a job which no worker has. Each method returns false, and writes nothing, if the job
+ * is in the wrong state.
+ */
 export class JobChanges {
   constructor(
     private readonly layout: QueueLayout,
@@ -63,7 +66,10 @@ export class JobChanges {
     return true;
   }
 
-  /** Returns whether a key in `names` points to a job that exists. The key stays when its job dies, and a worker in another language may leave it behind. */
+  /**
+   * Returns whether a key in `names` points to a job that exists. The key stays when its job dies, and a
+   * worker in another language may leave it behind.
+   */
   async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
     return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
   }

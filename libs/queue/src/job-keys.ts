@@ -14,15 +14,24 @@ export interface Cause {
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /** Set if the job has run out of attempts. A partitioned worker may still excuse one of them, which revives the job. */
+  /**
+   * Set if the job has run out of attempts. A partitioned worker may still excuse one of them, which revives
+   * the job.
+   */
   readonly excused?: Excused;
   /** The trace context of the `add`. */
   readonly traceparent?: string | undefined;
 }
 
-/** The *excused* takes of a job: those that don't count as attempts, because the job was not to blame for their end. */
+/**
+ * The *excused* takes of a job: those that don't count as attempts, because the job was not to blame for
+ * their end.
+ */
 export interface Excused {
-  /** The number of excused takes. It is negative if the job's key was recreated, to keep the attempts from before. */
+  /**
+   * The number of excused takes. It is negative if the job's key was recreated, to keep the attempts from
+   * before.
+   */
   readonly takes: number;
   /** The revisions of the last of these takes, so that none is excused twice. */
   readonly revisions: readonly number[];
@@ -32,11 +41,17 @@ export interface Excused {
   readonly wasClosed?: true | undefined;
   /** The trace context of the `add`, stored here once the job was suspected of crashing a worker. */
   readonly traceparent?: string | undefined;
-  /** The job with the same chosen id that was running when this one was added. This one begins when that is finished or dead. */
+  /**
+   * The job with the same chosen id that was running when this one was added. This one begins when that is
+   * finished or dead.
+   */
   readonly after?: string | undefined;
 }
 
-/** Returns whether a job is between the two transactions that move a large payload. Another producer may also have used a dead job's key again. */
+/**
+ * Returns whether a job is between the two transactions that move a large payload. Another producer may also
+ * have used a dead job's key again.
+ */
 export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);
@@ -61,13 +76,19 @@ export function countAttempts(job: StoredKey, excused: StoredKey | undefined): n
   return Math.max(0, job.version - 1 - parseExcused(job, excused).takes);
 }
 
-/** Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the revision of `dead`. */
+/**
+ * Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the
+ * revision of `dead`.
+ */
 export function parseCause(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
   const fields = cause?.modRevision === dead.modRevision ? parseFields<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);
 }
 
-/** Parses a JSON value, and returns no fields if it is invalid: a key that somebody has overwritten must not stop the workers of the whole queue. */
+/**
+ * Parses a JSON value, and returns no fields if it is invalid: a key that somebody has overwritten must not
+ * stop the workers of the whole queue.
+ */
 function parseFields<Fields>(key: StoredKey): Partial<Fields> {
   try {
     return { ...(JSON.parse(key.text) as Fields) };

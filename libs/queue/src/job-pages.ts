@@ -1,4 +1,5 @@
-// Lists the jobs that are in one state. A page first finds the ids of its jobs, and then reads these jobs at the same revision.
+// Lists the jobs that are in one state. A page first finds the ids of its jobs, and then reads these jobs at
+// the same revision.
 import { successorOf } from "@quorate/base";
 import { findAbandonedJobs } from "./abandoned-jobs";
 import { toJobRecord, type JobRecord, type JobState } from "./job-record";
@@ -113,7 +114,10 @@ async function readJobs(
   });
 }
 
-/** Finds the waiting jobs. These include the jobs of dead workers, which have no key in `ready` until a worker requeues them. */
+/**
+ * Finds the waiting jobs. These include the jobs of dead workers, which have no key in `ready` until a worker
+ * requeues them.
+ */
 async function findWaiting(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
   const [ready, nested] = await read([
     { ...layout.between("ready", from), limit: count, keysOnly: true },
@@ -141,9 +145,10 @@ async function findDelayed(...[from, count, layout, read]: Parameters<FindEntrie
 }
 
 /**
- * Running jobs share the part `taken` with the delayed ones, and only a key's lease tells them apart. A part of their own would cost two more
- * writes for each job. But their number is known, and they are usually among the oldest or the newest jobs. So the search goes inward from both
- * ends, and stops when it has found them all.
+ * Running jobs share the part `taken` with the delayed ones, and only a key's lease tells them apart. A part
+ * of their own would cost two more writes for each job. But their number is known, and they are usually among
+ * the oldest or the newest jobs. So the search goes inward from both ends, and stops when it has found them
+ * all.
  */
 async function findRunning(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
   const counts = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));

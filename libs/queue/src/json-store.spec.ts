@@ -2,7 +2,8 @@ import { jsonQueueStore } from "./json-store";
 import { QueueJobs } from "./queue-jobs";
 import { QueueLayout } from "./queue-layout";
 
-// tests/e2e/queue/queue-incident.spec.ts runs this store against a gateway. These are the responses that are hard to get there.
+// tests/e2e/queue/queue-incident.spec.ts runs this store against a gateway. These are the responses that are
+// hard to get there.
 describe("a queue on etcd's JSON", () => {
   const PAUSE_KEY = btoa("q/names/queue/paused");
 

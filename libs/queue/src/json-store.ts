@@ -1,4 +1,5 @@
-// A store on etcd's HTTP/JSON API, for browsers. There bytes are base64, 64-bit numbers are strings, and zeros are left out.
+// A store on etcd's HTTP/JSON API, for browsers. There bytes are base64, 64-bit numbers are strings, and
+// zeros are left out.
 import { encodeUtf8 } from "./queue-layout";
 import type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";
 
@@ -22,7 +23,10 @@ const ATTEMPTS_MAX = 10;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Returns a `QueueStore` on etcd's HTTP/JSON API. It never retries a write, so if `send` fails, the change may have happened or not. */
+/**
+ * Returns a `QueueStore` on etcd's HTTP/JSON API. It never retries a write, so if `send` fails, the change
+ * may have happened or not.
+ */
 export function jsonQueueStore(send: SendTxn): QueueStore {
   const txn = send as (request: object) => Promise<TxnJson>;
   const store: QueueStore = {
@@ -83,7 +87,9 @@ class JsonTransaction implements JobTransaction {
     this.#writes.set(key, undefined);
   }
 
-  /** Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none. */
+  /**
+   * Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none.
+   */
   async request(): Promise<object | undefined> {
     if (this.#writes.size === 0) return undefined;
     const compare = [...this.#reads].map(async ([key, storedKey]) =>

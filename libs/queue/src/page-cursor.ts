@@ -1,5 +1,6 @@
-// A cursor tells where the next page of a list begins. People copy it, and any text would be a valid position. So it holds its state and
-// its length too: a cut or mistaken cursor must not look like the end of the list.
+// A cursor tells where the next page of a list begins. People copy it, and any text would be a valid
+// position. So it holds its state and its length too: a cut or mistaken cursor must not look like the end of
+// the list.
 import type { JobState } from "./job-record";
 
 /** Returns the cursor of the page behind a position. */

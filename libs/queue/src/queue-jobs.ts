@@ -14,7 +14,10 @@ export interface QueueSummary extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean;
 }
 
-/** Shows and changes the jobs of one queue. A change returns false if there is no such job, or if the job is in another state. */
+/**
+ * Shows and changes the jobs of one queue. A change returns false if there is no such job, or if the job is
+ * in another state.
+ */
 export class QueueJobs {
   readonly #finder: JobFinder;
   readonly #changes: JobChanges;
@@ -74,7 +77,10 @@ export class QueueJobs {
     return this.#change(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
   }
 
-  /** Lets the oldest dead job with this id wait again. A payload just below the size limit of requests is copied first. */
+  /**
+   * Lets the oldest dead job with this id wait again. A payload just below the size limit of requests is
+   * copied first.
+   */
   async retry(id: string): Promise<boolean> {
     const { layout, store } = this;
     let dead: StoredKey | undefined;
@@ -88,7 +94,8 @@ export class QueueJobs {
     }
     const uniqueId = layout.idOf("dead", dead)!;
     if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
-    // To workers the copy looks like an abandoned job. So they complete this step if it fails, and may also get there first.
+    // To workers the copy looks like an abandoned job. So they complete this step if it fails, and may also
+    // get there first.
     await this.#change(
       uniqueId,
       "newest",
@@ -97,7 +104,11 @@ export class QueueJobs {
     return true;
   }
 
-  /** Stops all takes. Running jobs finish. @returns False if the queue was paused already. */
+  /**
+   * Stops all takes. Running jobs finish.
+   *
+   * @returns False if the queue was paused already.
+   */
   pause(): Promise<boolean> {
     return this.#setPaused(true);
   }

@@ -4,19 +4,24 @@ import type { Found, KeyRange, Read, StoredKey } from "./queue-store";
 /**
  * The keys of a job are `NAME/PART/ID`:
  *
- * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the takes.
- * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, or marks the job as the suspect of a crash.
- * - `taken` exists while a worker has it, and is attached to that worker's lease. One such hold on a job is a *take*.
+ * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the
+ *   takes.
+ * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, or marks the job
+ *   as the suspect of a crash.
+ * - `taken` exists while a worker has it, and is attached to that worker's lease. One such hold on a job is a
+ *   *take*.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
- * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the job
- *   doesn't count as abandoned. It holds TIME, by which the other key is found.
+ * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the
+ *   job doesn't count as abandoned. It holds TIME, by which the other key is found.
  * - `excused` exists if some takes don't count as attempts, or if it waits for another job: see `Excused`.
- * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as that exists. Its ID is the
- *   chosen one. Older jobs with the id were dead or running when the newest was added.
+ * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as
+ *   that exists. Its ID is the chosen one. Older jobs with the id were dead or running when the newest was
+ *   added.
  * - `ids` remembers a chosen id for an hour, also after the job is finished.
  *
- * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need space, so
- * workers do without them when a quota is full. No other step replaces a key by a larger one.
+ * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and
+ * causes need space, so workers do without them when a quota is full. No other step replaces a key by a
+ * larger one.
  */
 export const PARTS = [
   "jobs",
@@ -31,12 +36,19 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/** The suffix after the queue's name in the key that marks it as paused. No chosen id has this key, because their slashes are escaped. A key outside the parts would look like a job to the workers of `app`, if it were that of the queue `app/jobs`. */
+/**
+ * The suffix after the queue's name in the key that marks it as paused. No chosen id has this key, because
+ * their slashes are escaped. A key outside the parts would look like a job to the workers of `app`, if it
+ * were that of the queue `app/jobs`.
+ */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
 /** A string that sorts after all ids that begin with a digit. */
 export const AFTER_DIGITS = ":";
-/** Matches a key of a nested queue: one whose name lies among the keys of another, as `app/jobs` does among those of `app`. */
+/**
+ * Matches a key of a nested queue: one whose name lies among the keys of another, as `app/jobs` does among
+ * those of `app`.
+ */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
 /** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
 const TIME_DIGITS = 16;
@@ -66,7 +78,11 @@ export class QueueLayout {
     return this.between(part, "");
   }
 
-  /** Returns the keys of a part from one id on. @param to The first id that is left out. Default: none. */
+  /**
+   * Returns the keys of a part from one id on.
+   *
+   * @param to The first id that is left out. Default: none.
+   */
   between(part: Part, from: string, to?: string): KeyRange {
     const end = to === undefined ? `${this.name}/${part}0` : this.of(part, to);
     return { start: encodeUtf8(this.of(part, from)), end: encodeUtf8(end) };
@@ -91,7 +107,9 @@ export class QueueLayout {
     return id;
   }
 
-  /** Finds the keys that a queue such as `NAME/jobs` has in `jobs`. {@link nestedCountOf} reads the result. */
+  /**
+   * Finds the keys that a queue such as `NAME/jobs` has in `jobs`. {@link nestedCountOf} reads the result.
+   */
   get nested(): Read {
     return { ...this.between("jobs", AFTER_DIGITS), limit: 1, keysOnly: true };
   }

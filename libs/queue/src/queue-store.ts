@@ -1,4 +1,5 @@
-// What the operations on jobs need from a store. The client library has one implementation, and json-store.ts another.
+// What the operations on jobs need from a store. The client library has one implementation, and json-store.ts
+// another.
 
 /** One version of a key. */
 export interface StoredKey {
@@ -47,7 +48,11 @@ export interface JobTransaction {
 }
 
 export interface QueueStore {
-  /** Reads ranges at one revision. @param revision Default: the current one, which the result tells. */
+  /**
+   * Reads ranges at one revision.
+   *
+   * @param revision Default: the current one, which the result tells.
+   */
   read(
     reads: readonly Read[],
     revision?: number,
@@ -56,7 +61,11 @@ export interface QueueStore {
   transact<T>(run: (tx: JobTransaction) => Promise<T>): Promise<T>;
   /** Returns whether a transaction was refused for the size of its request. */
   isTooLarge(error: unknown): boolean;
-  /** Copies a value to another key with the smallest possible request. @returns False if `from` has changed. */
+  /**
+   * Copies a value to another key with the smallest possible request.
+   *
+   * @returns False if `from` has changed.
+   */
   copy(from: StoredKey, to: string): Promise<boolean>;
 }
 

@@ -1,10 +1,16 @@
 import type { ByRole, MemberRole } from "./member-role";
 
-/** The voters. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs a quorum of both sets. */
+/**
+ * The voters. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs
+ * a quorum of both sets.
+ */
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];
-  /** The witness key of `incoming`: the address of its object in the witness's store. Only an even set has one, and no other set has ever had the same key. */
+  /**
+   * The witness key of `incoming`: the address of its object in the witness's store. Only an even set has
+   * one, and no other set has ever had the same key.
+   */
   readonly incomingObject?: string;
   /** The witness key of `outgoing`. */
   readonly outgoingObject?: string;
@@ -36,7 +42,10 @@ export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, me
   return (Object.keys(isListed) as (keyof typeof isListed)[]).find((role) => isListed[role]) ?? "voter";
 }
 
-/** Returns only the witness keys that are set, for copying them into another configuration. An empty key stands for none. */
+/**
+ * Returns only the witness keys that are set, for copying them into another configuration. An empty key
+ * stands for none.
+ */
 export function pickWitnessKeys({
   incomingObject,
   outgoingObject,

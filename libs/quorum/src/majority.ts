@@ -1,9 +1,15 @@
-/** Returns the size of a majority of so many voters. Any two majorities share a voter, and all of Raft's safety rests on that. */
+/**
+ * Returns the size of a majority of so many voters. Any two majorities share a voter, and all of Raft's
+ * safety rests on that.
+ */
 export function majorityOf(voters: number): number {
   return (voters >> 1) + 1;
 }
 
-/** Returns the fewest voters that can serve. With an open witness any half is enough, which is the majority of one voter less. */
+/**
+ * Returns the fewest voters that can serve. With an open witness any half is enough, which is the majority of
+ * one voter less.
+ */
 export function neededVoters(voters: number, hasWitness: boolean): number {
   return majorityOf(voters - Number(hasWitness));
 }
@@ -12,7 +18,10 @@ export function isMajority(count: number, voters: number): boolean {
   return count >= majorityOf(voters);
 }
 
-/** Whether `subset` is exactly half of `voters`. A half shares a voter with every majority, but not with the other half. */
+/**
+ * Whether `subset` is exactly half of `voters`. A half shares a voter with every majority, but not with the
+ * other half.
+ */
 export function isHalf<Voter>(subset: readonly Voter[], voters: readonly Voter[]): boolean {
   return (
     2 * subset.length === voters.length &&
@@ -28,7 +37,10 @@ export function includesMajority<Voter>(
   return isMajority(voters.filter((voter) => counts(voter)).length, voters.length);
 }
 
-/** Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already, the result is minus the number of missing voters. */
+/**
+ * Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already,
+ * the result is minus the number of missing voters.
+ */
 export function toleratedFailures(up: number, voters: number): number {
   return up - majorityOf(voters);
 }

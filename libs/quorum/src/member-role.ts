@@ -1,8 +1,9 @@
 /**
- * What a member is in its cluster's configuration. A learner gets the log, but counts for no majority (thesis §4.2.1).
+ * What a member is in its cluster's configuration. A learner gets the log, but counts for no majority (thesis
+ * §4.2.1).
  *
- * Code that treats the roles differently asks {@link hasVote}, or looks the value up in a {@link ByRole}. It doesn't compare a role with
- * a name, so that the compiler finds every such place when a role is added.
+ * Code that treats the roles differently asks {@link hasVote}, or looks the value up in a {@link ByRole}. It
+ * doesn't compare a role with a name, so that the compiler finds every such place when a role is added.
  */
 export type MemberRole = "voter" | "learner";
 
@@ -18,7 +19,10 @@ export function hasVote({ role }: { readonly role: MemberRole }): boolean {
 
 const LEARNER_FLAGS: ByRole<boolean> = { voter: false, learner: true };
 
-/** etcd's API, the messages between members and the stored formats have one flag in place of a role. Returns that flag. */
+/**
+ * etcd's API, the messages between members and the stored formats have one flag in place of a role. Returns
+ * that flag.
+ */
 export function isLearnerRole(role: MemberRole): boolean {
   return LEARNER_FLAGS[role];
 }

@@ -1,9 +1,10 @@
 /**
- * Says whether some members can decide for their cluster. They need a quorum of *each* voter set of a configuration (thesis §4.3).
- * Unless the configuration is joint, the outgoing set is empty and always agrees.
+ * Says whether some members can decide for their cluster. They need a quorum of *each* voter set of a
+ * configuration (thesis §4.3). Unless the configuration is joint, the outgoing set is empty and always
+ * agrees.
  *
- * A quorum of a set is a majority. If one half of the set has claimed the witness's object, that whole half is a quorum, too. A member
- * that doesn't know of the claim counts only majorities, which is always safe.
+ * A quorum of a set is a majority. If one half of the set has claimed the witness's object, that whole half
+ * is a quorum, too. A member that doesn't know of the claim counts only majorities, which is always safe.
  */
 import type { VoterSets } from "./configuration";
 import { majorityOf, neededVoters } from "./majority";
@@ -14,8 +15,9 @@ export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 export type VoteResult = "won" | "lost" | "pending";
 
 /**
- * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed;
- * for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but without sorting.
+ * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be
+ * committed; for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but
+ * without sorting.
  */
 export function quorumValue<Id>(
   configuration: VoterSets<Id>,
@@ -52,7 +54,9 @@ export function voteResult<Id>(
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
 
-/** Whether the members that `counts` selects can commit an entry and elect a leader without any other member. */
+/**
+ * Whether the members that `counts` selects can commit an entry and elect a leader without any other member.
+ */
 export function isQuorum<Id>(
   configuration: VoterSets<Id>,
   counts: (member: Id) => boolean,
@@ -61,7 +65,10 @@ export function isQuorum<Id>(
   return voteResult(configuration, counts, claims) === "won";
 }
 
-/** Whether the members that `counts` selects are a quorum, or would be one if they got the witness claims that they need. */
+/**
+ * Whether the members that `counts` selects are a quorum, or would be one if they got the witness claims that
+ * they need.
+ */
 export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
   return (
     couldBeQuorumOfSet(configuration.incoming, configuration.incomingObject, counts) &&
@@ -69,7 +76,10 @@ export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member:
   );
 }
 
-/** Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim the set's witness object. */
+/**
+ * Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim
+ * the set's witness object.
+ */
 export function intersectsEveryQuorum<Id>(
   configuration: VoterSets<Id>,
   counts: (member: Id) => boolean,

@@ -4,12 +4,15 @@ import { entrySize } from "./log/entry-size";
 import type { RaftLog } from "./log/raft-log";
 import type { LogIndex } from "./types";
 
-/** The most `apply` batches that may be outstanding: one is applied while the next one waits. Small batches don't count as long as they are smaller than one full batch together, because the shell may join them. */
+/**
+ * The most `apply` batches that may be outstanding: one is applied while the next one waits. Small batches
+ * don't count as long as they are smaller than one full batch together, because the shell may join them.
+ */
 const APPLIES_OUTSTANDING_MAX = 2;
 
 /**
- * Hands committed and durable entries to the state machine, each once and in order: applied <= dispatched <= commit. Hands
- * over nothing while the state is corrupt or while a snapshot replaces it.
+ * Hands committed and durable entries to the state machine, each once and in order: applied <= dispatched <=
+ * commit. Hands over nothing while the state is corrupt or while a snapshot replaces it.
  */
 export class Applier {
   readonly #bytesMax: number;
@@ -38,7 +41,9 @@ export class Applier {
     return this.#applied;
   }
 
-  /** Returns the `apply` effect of this turn, if there are entries to apply and not too many are outstanding. */
+  /**
+   * Returns the `apply` effect of this turn, if there are entries to apply and not too many are outstanding.
+   */
   takeApplyEffect(): RaftEffect | undefined {
     if (!this.#isStateIntact) return undefined;
     const to = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
@@ -58,8 +63,8 @@ export class Applier {
   }
 
   /**
-   * The state machine can't apply the entry after `applied`. Later entries are still handed over, because the log may
-   * decide later what happens to this entry. None of them is applied before `unpause`.
+   * The state machine can't apply the entry after `applied`. Later entries are still handed over, because the
+   * log may decide later what happens to this entry. None of them is applied before `unpause`.
    */
   pause(): void {
     this.#isPaused = true;

@@ -9,7 +9,10 @@ const TYPE_CODES: Readonly<Record<EntryType, number>> = { empty: 0, command: 1, 
 // Reused by every call: one buffer per entry would double the allocations of an append.
 const header = new Uint8Array(17);
 
-/** CRC-32 over term, index, type and data, seeded with the previous hash. It detects corruption and bugs, not forgery. */
+/**
+ * CRC-32 over term, index, type and data, seeded with the previous hash. It detects corruption and bugs, not
+ * forgery.
+ */
 export const crcChainHash: ChainHash = (previousChain, entry) => {
   writeUint64(header, 0, entry.term);
   writeUint64(header, 8, entry.index);

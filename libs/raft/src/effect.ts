@@ -12,19 +12,19 @@ import type {
 } from "./types";
 
 /**
- * An action for the shell. Effects must be performed in the order given. The core gathers them over all inputs of one
- * turn, so a burst of proposals becomes one `persist` and one append per follower.
+ * An action for the shell. Effects must be performed in the order given. The core gathers them over all
+ * inputs of one turn, so a burst of proposals becomes one `persist` and one append per follower.
  *
- * Effects never wait for each other. Some messages may leave only after a sync (an append acknowledgement, a vote,
- * thesis §3.8): the core holds them back and emits them as `send` after the shell has reported `persisted`. So a shell
- * can't break that rule.
+ * Effects never wait for each other. Some messages may leave only after a sync (an append acknowledgement, a
+ * vote, thesis §3.8): the core holds them back and emits them as `send` after the shell has reported
+ * `persisted`. So a shell can't break that rule.
  */
 export type RaftEffect =
   | { readonly kind: "send"; readonly envelopes: readonly Envelope[] }
   /**
    * Make these changes durable with one sync, in this order: restart the log (`restart`), truncate it from
-   * `truncateFrom` on, append `entries`, store `hardState`. Ids rise by one. Several writes may be outstanding and may
-   * share a sync; they complete in order.
+   * `truncateFrom` on, append `entries`, store `hardState`. Ids rise by one. Several writes may be
+   * outstanding and may share a sync; they complete in order.
    */
   | {
       readonly kind: "persist";
@@ -35,15 +35,15 @@ export type RaftEffect =
       readonly hardState: HardState | undefined;
     }
   /**
-   * Apply these committed and durable entries, which follow those of the last `apply` without a gap. Then report
-   * `applied`.
+   * Apply these committed and durable entries, which follow those of the last `apply` without a gap. Then
+   * report `applied`.
    */
   | { readonly kind: "apply"; readonly entries: readonly Entry[] }
   /** Read entries from the log store, starting at `from`: at least one entry, at most `bytesMax` bytes. */
   | { readonly kind: "fetch"; readonly from: LogIndex; readonly to: LogIndex; readonly bytesMax: number }
   /**
-   * Remove the log up to `upTo`, in one or more steps. Record with each step where the log now starts, and report
-   * `compacted`. `configuration` is the membership at the applied index, which is never below `upTo`.
+   * Remove the log up to `upTo`, in one or more steps. Record with each step where the log now starts, and
+   * report `compacted`. `configuration` is the membership at the applied index, which is never below `upTo`.
    */
   | { readonly kind: "compact"; readonly upTo: LogIndex; readonly configuration: Configuration }
   /** Open a view of the applied state for `to` and name it `transfer`. Each receiver has at most one. */
@@ -60,8 +60,8 @@ export type RaftEffect =
   /** Stop fetching this snapshot and delete its staged data. */
   | { readonly kind: "discard-snapshot"; readonly transfer: number }
   /**
-   * Replace the applied state with the staged snapshot. The log already starts after it, durably, so this can't be
-   * undone.
+   * Replace the applied state with the staged snapshot. The log already starts after it, durably, so this
+   * can't be undone.
    */
   | { readonly kind: "install-snapshot"; readonly transfer: number; readonly index: LogIndex }
   | { readonly kind: "proposed"; readonly id: number; readonly index: LogIndex; readonly term: Term }
@@ -84,13 +84,16 @@ export type RaftEffect =
       readonly established: boolean;
     }
   /**
-   * The leader knows that this member has acknowledged an entry that its log doesn't hold: repair mode begins without
-   * a restart. Store `lost` and pass it as `repairUntil` at the next start.
+   * The leader knows that this member has acknowledged an entry that its log doesn't hold: repair mode begins
+   * without a restart. Store `lost` and pass it as `repairUntil` at the next start.
    */
   | { readonly kind: "loss-noticed"; readonly lost: EntryId }
   /** The log is durably as complete as it was before it lost entries. */
   | { readonly kind: "repaired"; readonly last: EntryId }
-  /** Read a witness object, and report `witness-answered`. With `claim`, first store that half in the object if it is open, by an atomic and durable compare-and-swap. Never create the object. */
+  /**
+   * Read a witness object, and report `witness-answered`. With `claim`, first store that half in the object
+   * if it is open, by an atomic and durable compare-and-swap. Never create the object.
+   */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
   /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };
@@ -116,7 +119,10 @@ export type TransferOutcome =
 /** Restarts the log after a snapshot. */
 export interface LogRestart {
   readonly snapshot: SnapshotHead;
-  /** True: entries after the snapshot stay, because the log holds the snapshot's last entry. False: all entries go. */
+  /**
+   * True: entries after the snapshot stay, because the log holds the snapshot's last entry. False: all
+   * entries go.
+   */
   readonly keepsEntries: boolean;
 }
 

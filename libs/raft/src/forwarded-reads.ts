@@ -4,8 +4,9 @@ export interface ForwardLimits {
 }
 
 /**
- * Reads on a member that isn't the leader. It forwards them to the leader in batches, one batch at a time. Reads that
- * arrive meanwhile join the next batch, so the leader's load does not grow with the number of reads.
+ * Reads on a member that isn't the leader. It forwards them to the leader in batches, one batch at a time.
+ * Reads that arrive meanwhile join the next batch, so the leader's load does not grow with the number of
+ * reads.
  */
 export class ForwardedReads {
   readonly #limits: ForwardLimits;
@@ -14,8 +15,8 @@ export class ForwardedReads {
   #inFlight: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
 
   /**
-   * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a restart: a late
-   *   response to the earlier batch would give a new read an old index.
+   * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a
+   *   restart: a late response to the earlier batch would give a new read an old index.
    */
   constructor(limits: ForwardLimits, dependencies: { readonly nextId: () => number }) {
     this.#limits = limits;

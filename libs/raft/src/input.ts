@@ -15,8 +15,9 @@ export type RaftInput =
   /** One unit of logical time has passed, normally a tenth of the minimum election timeout. */
   | { readonly kind: "tick" }
   /**
-   * A message arrived. `incarnation` counts the sender's starts. If it is higher than before, the sender may have lost
-   * unsynced entries, so what was known about it is forgotten. Messages with a lower one are ignored.
+   * A message arrived. `incarnation` counts the sender's starts. If it is higher than before, the sender may
+   * have lost unsynced entries, so what was known about it is forgotten. Messages with a lower one are
+   * ignored.
    */
   | {
       readonly kind: "receive";
@@ -26,12 +27,13 @@ export type RaftInput =
     }
   /**
    * A command for the log. Only the leader of `expectedTerm` accepts it. Answered at once by `proposed` or
-   * `proposal-refused` with the same `id`; an accepted command comes back in an `apply` effect if it is committed.
+   * `proposal-refused` with the same `id`; an accepted command comes back in an `apply` effect if it is
+   * committed.
    */
   | { readonly kind: "propose"; readonly id: number; readonly expectedTerm: Term; readonly data: Uint8Array }
   /**
-   * Like `propose`, for an entry that changes the membership. The core does not read `data`. It must not be empty: an
-   * empty configuration entry ends a joint configuration, and only leaders add it.
+   * Like `propose`, for an entry that changes the membership. The core does not read `data`. It must not be
+   * empty: an empty configuration entry ends a joint configuration, and only leaders add it.
    */
   | {
       readonly kind: "propose-configuration";
@@ -42,26 +44,28 @@ export type RaftInput =
   /** Transfers the leadership to another voter. Answered by `transfer-ended` with the same `id`. */
   | { readonly kind: "transfer-leadership"; readonly id: number; readonly to: MemberId }
   /**
-   * Asks for an index at which a read is linearizable. Answered by `read-ready` or `read-failed` with the same `id`.
+   * Asks for an index at which a read is linearizable. Answered by `read-ready` or `read-failed` with the
+   * same `id`.
    */
   | { readonly kind: "read-index"; readonly id: number }
   /** The `persist` effect with this `id` and all before it are durable. */
   | { readonly kind: "persisted"; readonly id: number }
   /**
-   * The shell has applied everything up to `index`. `configuration` is the membership at `index`. It is required if a
-   * configuration entry was applied, even one that changed nothing.
+   * The shell has applied everything up to `index`. `configuration` is the membership at `index`. It is
+   * required if a configuration entry was applied, even one that changed nothing.
    */
   | { readonly kind: "applied"; readonly index: LogIndex; readonly configuration?: Configuration }
   /**
-   * The state machine can't apply the entry after the applied index. The core still hands over the later entries, to
-   * be read but not applied. After `apply-resumed` it hands them over again. The shell repeats this input when it has
-   * read more: `changes` counts the entries after the applied index, up to `readUpTo`, that change the voters.
+   * The state machine can't apply the entry after the applied index. The core still hands over the later
+   * entries, to be read but not applied. After `apply-resumed` it hands them over again. The shell repeats
+   * this input when it has read more: `changes` counts the entries after the applied index, up to `readUpTo`,
+   * that change the voters.
    */
   | { readonly kind: "apply-paused"; readonly readUpTo: LogIndex; readonly changes: number }
   | { readonly kind: "apply-resumed" }
   /**
-   * This member can't continue from its own state, but the leader can. The member asks for a snapshot, even if its log
-   * is complete. Only while it can't apply entries: `apply-resumed` withdraws the request.
+   * This member can't continue from its own state, but the leader can. The member asks for a snapshot, even
+   * if its log is complete. Only while it can't apply entries: `apply-resumed` withdraws the request.
    */
   | { readonly kind: "snapshot-wanted" }
   /** The state up to `index` survives a power loss, so a restart doesn't need the log before it. */
@@ -72,12 +76,13 @@ export type RaftInput =
       readonly stateBytes?: number;
     }
   /**
-   * The log store has removed everything up to `at`, as a `compact` effect asked. One `compact` may be reported in
-   * several steps.
+   * The log store has removed everything up to `at`, as a `compact` effect asked. One `compact` may be
+   * reported in several steps.
    */
   | { readonly kind: "compacted"; readonly at: EntryId; readonly chain: number }
   /**
-   * The response to `open-snapshot`: the view shows the state after entry `at`, with the configuration at that point.
+   * The response to `open-snapshot`: the view shows the state after entry `at`, with the configuration at
+   * that point.
    */
   | {
       readonly kind: "snapshot-opened";
@@ -86,44 +91,53 @@ export type RaftInput =
       readonly at: StateView;
     }
   /**
-   * The view was closed, because nobody read it for long or because too many are open. Also a negative response to
-   * `open-snapshot`.
+   * The view was closed, because nobody read it for long or because too many are open. Also a negative
+   * response to `open-snapshot`.
    */
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
-  /** The response to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet. */
+  /**
+   * The response to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet.
+   */
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
   /**
-   * The negative response to `fetch-snapshot`: it is not available or not what was offered. A later offer starts again.
+   * The negative response to `fetch-snapshot`: it is not available or not what was offered. A later offer
+   * starts again.
    */
   | { readonly kind: "snapshot-failed"; readonly transfer: number }
   /** The response to `install-snapshot`: the snapshot has replaced the state, durably. */
   | { readonly kind: "snapshot-installed"; readonly index: LogIndex }
   /** The response to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
-  /** The response to `ask-witness`. Responses may be late, repeated or out of order. A claim is reported only once it is durable. */
+  /**
+   * The response to `ask-witness`. Responses may be late, repeated or out of order. A claim is reported only
+   * once it is durable.
+   */
   | {
       readonly kind: "witness-answered";
       readonly object: string;
       readonly state: WitnessObjectState;
-      /** How many ticks a leader needs for a claim, judged by the store's latency. Other members wait that long before they claim. If it is missing, the last value stays. */
+      /**
+       * How many ticks a leader needs for a claim, judged by the store's latency. Other members wait that
+       * long before they claim. If it is missing, the last value stays.
+       */
       readonly headStartTicks?: number;
     }
   /**
-   * A voter is about to stop. If only half of the voters would be left, the leader claims for them now, so that no write waits. A member
-   * that is told of its own stop claims nothing.
+   * A voter is about to stop. If only half of the voters would be left, the leader claims for them now, so
+   * that no write waits. A member that is told of its own stop claims nothing.
    */
   | { readonly kind: "member-stops"; readonly member: MemberId }
   /** The transport lost the connection to a member and dropped messages to it. */
   | { readonly kind: "unreachable"; readonly member: MemberId }
   /**
-   * The shell knows that the leader of this term is gone. The member stops following it, within the term, and no
-   * longer refuses votes because of it. Ignored unless the member follows exactly this leader. If the shell is wrong,
-   * the leader's next message makes the member follow it again; an election still needs a majority of members that
-   * have given up the leader.
+   * The shell knows that the leader of this term is gone. The member stops following it, within the term, and
+   * no longer refuses votes because of it. Ignored unless the member follows exactly this leader. If the
+   * shell is wrong, the leader's next message makes the member follow it again; an election still needs a
+   * majority of members that have given up the leader.
    */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   /**
-   * Start a pre-vote now (or repeat it) instead of waiting for the election timeout. Ignored if the term has changed
-   * or has a leader.
+   * Start a pre-vote now (or repeat it) instead of waiting for the election timeout. Ignored if the term has
+   * changed or has a leader.
    */
   | { readonly kind: "campaign"; readonly term: Term };

@@ -5,38 +5,54 @@ import type { MemberId } from "./types";
 export interface RaftOptions {
   readonly memberId: MemberId;
   /**
-   * Minimum time without a leader before a member campaigns. Each timeout is random, from n to 2n-1 ticks. At least 2.
+   * Minimum time without a leader before a member campaigns. Each timeout is random, from n to 2n-1 ticks. At
+   * least 2.
    */
   readonly electionTimeoutTicks: number;
-  /** Ticks for which this member has certainly heard no leader when it starts. Default: 0, since it may have heard one just before. */
+  /**
+   * Ticks for which this member has certainly heard no leader when it starts. Default: 0, since it may have
+   * heard one just before.
+   */
   readonly initialLeaderlessTicks?: number;
   /**
-   * Interval of a leader's heartbeats. Well below `electionTimeoutTicks`, so that one lost heartbeat causes no
-   * election.
+   * Interval of a leader's heartbeats. Well below `electionTimeoutTicks`, so that one lost heartbeat causes
+   * no election.
    */
   readonly heartbeatTicks: number;
   /** Maximum bytes of entries in one append message. A single larger entry is sent alone. */
   readonly appendBytesMax: number;
   /**
-   * Maximum unanswered appends with entries per follower. At the limit, only commit indexes and heartbeats are sent.
+   * Maximum unanswered appends with entries per follower. At the limit, only commit indexes and heartbeats
+   * are sent.
    */
   readonly inflightMessagesMax: number;
   /** The same limit in bytes. One message may exceed it. */
   readonly inflightBytesMax: number;
-  /** The first and smallest window of a learner, or of a voter that lags. It grows with the speed of the link. */
+  /**
+   * The first and smallest window of a learner, or of a voter that lags. It grows with the speed of the link.
+   */
   readonly pacedBytesMin: number;
   /**
-   * Maximum bytes of uncommitted entries in a leader's log, including those of former leaders. Beyond it, proposals
-   * are refused as "overloaded". As many bytes of entries that wait to be applied stay in memory.
+   * Maximum bytes of uncommitted entries in a leader's log, including those of former leaders. Beyond it,
+   * proposals are refused as "overloaded". As many bytes of entries that wait to be applied stay in memory.
    */
   readonly uncommittedBytesMax: number;
-  /** Bytes of entries kept in memory after they are applied and durable, so that slow followers need no `fetch`. */
+  /**
+   * Bytes of entries kept in memory after they are applied and durable, so that slow followers need no
+   * `fetch`.
+   */
   readonly cacheBytesMax: number;
-  /** Maximum reads that wait for a round, own and forwarded ones together. Beyond it, reads fail as "overloaded". */
+  /**
+   * Maximum reads that wait for a round, own and forwarded ones together. Beyond it, reads fail as
+   * "overloaded".
+   */
   readonly pendingReadsMax: number;
   /** Maximum bytes of entries in one `apply` effect. A single larger entry is applied alone. */
   readonly applyBytesMax: number;
-  /** Applied entries kept in the log behind the slowest reachable member, so that a short outage needs no snapshot. */
+  /**
+   * Applied entries kept in the log behind the slowest reachable member, so that a short outage needs no
+   * snapshot.
+   */
   readonly logKeepEntries: number;
   /** Maximum bytes of those kept entries. Four times as much while a snapshot is being sent. */
   readonly logKeepBytesMax: number;

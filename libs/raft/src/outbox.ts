@@ -13,14 +13,14 @@ interface QueuedMessage {
 /**
  * Outgoing messages, held back until everything that they reveal is durable (thesis §3.8).
  *
- * Every message reveals the sender's term, and some reveal its vote. Vote *requests* must wait too. If a crash lost
- * the term, the member could campaign again in the same term with a shorter log. Late votes for the longer log would
- * then elect it.
+ * Every message reveals the sender's term, and some reveal its vote. Vote *requests* must wait too. If a
+ * crash lost the term, the member could campaign again in the same term with a shorter log. Late votes for
+ * the longer log would then elect it.
  *
- * A message that acknowledges entries stays true while it waits, unless the term changes. Within a term, a follower claims
- * only entries that match the leader's log. That log never shrinks, and a follower truncates or restarts its own log
- * only where the two do not match. So entries that a truncation removes were acknowledged in an earlier term, and those
- * messages are dropped because of their term.
+ * A message that acknowledges entries stays true while it waits, unless the term changes. Within a term, a
+ * follower claims only entries that match the leader's log. That log never shrinks, and a follower truncates
+ * or restarts its own log only where the two do not match. So entries that a truncation removes were
+ * acknowledged in an earlier term, and those messages are dropped because of their term.
  */
 export class Outbox {
   readonly #persistence: Persistence;
@@ -37,7 +37,9 @@ export class Outbox {
     this.#enqueue({ envelope: { to, message }, term, afterWriteId: this.#persistence.hardStateId });
   }
 
-  /** Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable too. */
+  /**
+   * Sends a message that acknowledges the log up to `ackedIndex`, once that part of the log is durable too.
+   */
   sendWhenDurable(to: MemberId, term: Term, message: Message, ackedIndex: LogIndex): void {
     const afterWriteId =
       ackedIndex > this.#persistence.durable ? this.#persistence.latestId : this.#persistence.hardStateId;

@@ -9,13 +9,13 @@ interface OutstandingWrite {
 }
 
 /**
- * Tracks which changes are durable. The changes of one turn are collected in a draft and leave as one `persist`.
- * Several writes may be outstanding; they complete in order.
+ * Tracks which changes are durable. The changes of one turn are collected in a draft and leave as one
+ * `persist`. Several writes may be outstanding; they complete in order.
  *
- * The append ABA problem: entry 5 of term 2 is being written when it is truncated and replaced by one of term 3. When
- * the first write completes, memory holds another entry 5 (or even the same one again, if a third leader put it back),
- * but the disk is about to lose it. So a truncation lowers the index that each earlier write will make durable. Durability is never
- * judged by comparing terms.
+ * The append ABA problem: entry 5 of term 2 is being written when it is truncated and replaced by one of term 3.
+ * When the first write completes, memory holds another entry 5 (or even the same one again, if a third leader
+ * put it back), but the disk is about to lose it. So a truncation lowers the index that each earlier write
+ * will make durable. Durability is never judged by comparing terms.
  */
 export class Persistence {
   #lastId = 0;
@@ -95,8 +95,8 @@ export class Persistence {
   }
 
   /**
-   * The commit index covers configuration entries, the first of them at `first`, so it must be written even if nothing
-   * else is. `firstUnsettled` returns `first` until that write is durable.
+   * The commit index covers configuration entries, the first of them at `first`, so it must be written even
+   * if nothing else is. `firstUnsettled` returns `first` until that write is durable.
    */
   persistCommit(first: LogIndex): void {
     this.#draftHardState = true;
@@ -109,8 +109,8 @@ export class Persistence {
   }
 
   /**
-   * Returns the write of this turn, if there is one. A new commit index is stored with it, but does not cause a write
-   * by itself.
+   * Returns the write of this turn, if there is one. A new commit index is stored with it, but does not cause
+   * a write by itself.
    */
   take(hardState: HardState): RaftEffect | undefined {
     if (this.#draftIsEmpty) return undefined;

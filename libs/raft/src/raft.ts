@@ -21,11 +21,12 @@ import type { Configuration, EntryId, LogIndex, MemberId, Term } from "./types";
 type LeadershipEffect = Extract<RaftEffect, { kind: "leadership" }>;
 
 /**
- * The consensus core of one member: a state machine without a clock, I/O, or randomness of its own. `step` handles one
- * input; `takeEffects` returns the resulting actions and must be called once per turn of the shell's loop. The same
- * inputs give the same effects.
+ * The consensus core of one member: a state machine without a clock, I/O, or randomness of its own. `step`
+ * handles one input; `takeEffects` returns the resulting actions and must be called once per turn of the
+ * shell's loop. The same inputs give the same effects.
  *
- * If any method throws an {@link InvariantError}, the process must end, because the state of this member may be wrong.
+ * If any method throws an {@link InvariantError}, the process must end, because the state of this member may
+ * be wrong.
  */
 export class Raft {
   readonly #member: RaftMember;
@@ -160,7 +161,10 @@ export class Raft {
     this.#reportLeadership();
   }
 
-  /** Returns the actions for all inputs since the last call, in the order in which the shell must perform them. */
+  /**
+   * Returns the actions for all inputs since the last call, in the order in which the shell must perform
+   * them.
+   */
   takeEffects(): readonly RaftEffect[] {
     this.#role.flush();
     const effects = this.#member.takeEffects();
@@ -228,7 +232,8 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise a voter's term, so an unsure vote or a log tail from a voter with an older term must count too.
+    // A pre-vote doesn't raise a voter's term, so an unsure vote or a log tail from a voter with an older
+    // term must count too.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
@@ -251,8 +256,8 @@ export class Raft {
   }
 
   /**
-   * Learns from other members which entries are committed. A leader ignores this: it decides itself. If this shows
-   * that the configuration of a running campaign is outdated, the member stops campaigning.
+   * Learns from other members which entries are committed. A leader ignores this: it decides itself. If this
+   * shows that the configuration of a running campaign is outdated, the member stops campaigning.
    */
   #learnCommitted(committed: CommittedHint): void {
     if (committed === undefined || this.#role.role === "leader") return;
@@ -262,9 +267,10 @@ export class Raft {
   }
 
   /**
-   * Answers a message of an older term, which changes nothing here. The sender learns the new term: a deposed leader
-   * resigns, and a member stuck in an old term can continue. A vote request gets no response. Its sender may be a
-   * candidate of the current term by now and would count the refusal; its next pre-vote tells it the term.
+   * Answers a message of an older term, which changes nothing here. The sender learns the new term: a deposed
+   * leader resigns, and a member stuck in an old term can continue. A vote request gets no response. Its
+   * sender may be a candidate of the current term by now and would count the refusal; its next pre-vote tells
+   * it the term.
    */
   #respondToStaleMessage(from: MemberId, message: Message): void {
     const { term } = this.#member;
@@ -291,7 +297,10 @@ export class Raft {
     this.#follow(term, undefined);
   }
 
-  /** Starts a pre-vote without waiting for the election timeout. A pre-vote promises nothing, so it may be repeated before all members have responded. A real vote may not. */
+  /**
+   * Starts a pre-vote without waiting for the election timeout. A pre-vote promises nothing, so it may be
+   * repeated before all members have responded. A real vote may not.
+   */
   #campaignNow(term: Term): void {
     const { role, leader } = this.#role;
     const isWaiting = role === "pre-candidate" || (role === "follower" && leader === undefined);

@@ -3,9 +3,9 @@ import { RandomCluster } from "../testing/random/random-cluster";
 import type { Rule } from "../testing/safety-checker";
 
 /**
- * Runs one random cluster per seed, observed by a SafetyChecker. Each property of figure 3 of the Raft paper is a test
- * of its own over the same runs. A failure names its seeds. To repeat one: RAFT_FUZZ_FIRST_SEED=seed
- * RAFT_FUZZ_SEEDS=1.
+ * Runs one random cluster per seed, observed by a SafetyChecker. Each property of figure 3 of the Raft paper
+ * is a test of its own over the same runs. A failure names its seeds. To repeat one:
+ * RAFT_FUZZ_FIRST_SEED=seed RAFT_FUZZ_SEEDS=1.
  */
 const SEEDS = Number(process.env["RAFT_FUZZ_SEEDS"] ?? 200);
 const FIRST_SEED = Number(process.env["RAFT_FUZZ_FIRST_SEED"] ?? 1);

@@ -1,19 +1,23 @@
 /**
  * Linearizable reads at the leader, by the ReadIndex method (thesis §6.4).
  *
- * A read must see every write that was acknowledged before the read began. The leader can't simply answer from its state, because another
- * leader may have been elected without its knowledge, and may have committed newer writes.
+ * A read must see every write that was acknowledged before the read began. The leader can't simply answer
+ * from its state, because another leader may have been elected without its knowledge, and may have committed
+ * newer writes.
  *
- * So the leader records its commit index, and sends a numbered round of heartbeats. If a quorum answers, no newer leader had committed
- * anything when the round began. The recorded index is then the *read index*: any state that has applied it may answer the read.
+ * So the leader records its commit index, and sends a numbered round of heartbeats. If a quorum answers, no
+ * newer leader had committed anything when the round began. The recorded index is then the *read index*: any
+ * state that has applied it may answer the read.
  *
- * Only a round that *began after* the arrival of a read proves this. There is one round for reads at a time, and all reads that arrive
- * meanwhile share the next one. For example, a read that arrives while round 8 is under way isn't confirmed by the responses to round 8, even
- * if they arrive after it. It waits for the next round.
+ * Only a round that *began after* the arrival of a read proves this. There is one round for reads at a time,
+ * and all reads that arrive meanwhile share the next one. For example, a read that arrives while round 8 is
+ * under way isn't confirmed by the responses to round 8, even if they arrive after it. It waits for the next
+ * round.
  *
- * Rounds have the leader's own numbers, which rise within a term. etcd's Raft marks the heartbeats with an id that the requester has made.
- * If such an id is repeated, a late response to an old request can confirm a new one. The thesis has two more ways: writing each read to the
- * log, which costs a sync, and a lease for the leader, which is safe only as long as the clocks are.
+ * Rounds have the leader's own numbers, which rise within a term. etcd's Raft marks the heartbeats with an id
+ * that the requester has made. If such an id is repeated, a late response to an old request can confirm a new
+ * one. The thesis has two more ways: writing each read to the log, which costs a sync, and a lease for the
+ * leader, which is safe only as long as the clocks are.
  */
 import type { LogIndex, MemberId } from "./types";
 

@@ -20,7 +20,10 @@ export interface RaftStatus {
   readonly applied: LogIndex;
   /** False: the applied state is corrupt or being replaced, and must not be read. */
   readonly isStateIntact: boolean;
-  /** The newest entry that the log has lost. The member is in repair mode until its log is as complete as before. */
+  /**
+   * The newest entry that the log has lost. The member is in repair mode until its log is as complete as
+   * before.
+   */
   readonly repairUntil: EntryId | undefined;
   /** The applied configuration. */
   readonly configuration: Configuration;
@@ -43,7 +46,11 @@ export interface WitnessStatus {
   readonly claims: Claims<MemberId>;
   /** The members that have announced their stop. They may still seem active. The leader may be among them. */
   readonly stopping: readonly MemberId[];
-  /** Whether every voter would start with the current voters and witness object after a crash. Earlier objects can then be deleted, and an open object means that either half may be lost, if the other one can apply entries. The leader's core doesn't know which members are blocked at an entry. */
+  /**
+   * Whether every voter would start with the current voters and witness object after a crash. Earlier objects
+   * can then be deleted, and an open object means that either half may be lost, if the other one can apply
+   * entries. The leader's core doesn't know which members are blocked at an entry.
+   */
   readonly isChangeFinished: boolean;
   /** Whether the shell should create a new witness object, and propose it for the same voters. */
   readonly isRenewalDue: boolean;

@@ -10,7 +10,10 @@ export type LogIndex = Brand<number, "LogIndex">;
 /** Random 64-bit id of a member. Never 0 and never reused. Compared and printed, not computed with. */
 export type MemberId = Brand<bigint, "MemberId">;
 
-/** Identifies an entry. Term and index always belong together, because the index alone doesn't identify an entry. */
+/**
+ * Identifies an entry. Term and index always belong together, because the index alone doesn't identify an
+ * entry.
+ */
 export interface EntryId {
   readonly term: Term;
   readonly index: LogIndex;
@@ -19,9 +22,9 @@ export interface EntryId {
 /**
  * A log entry. `data` must not change once the entry exists.
  *
- * `chain` is the hash of everything up to and including this entry (h(i) = H(h(i-1), index, term, type, data)). So two
- * logs with equal chain hashes at an index have equal entries before it. This makes the Log Matching property
- * checkable.
+ * `chain` is the hash of everything up to and including this entry (h(i) = H(h(i-1), index, term, type,
+ * data)). So two logs with equal chain hashes at an index have equal entries before it. This makes the Log
+ * Matching property checkable.
  */
 export interface Entry extends EntryId {
   readonly type: EntryType;
@@ -32,12 +35,18 @@ export interface Entry extends EntryId {
 /** "empty": a new leader appends it. "command": opaque to Raft. "configuration": changes the members. */
 export type EntryType = "empty" | "command" | "configuration";
 
-/** The part of a member's state that must be durable before a message that reveals it leaves the member (thesis §3.8). */
+/**
+ * The part of a member's state that must be durable before a message that reveals it leaves the member
+ * (thesis §3.8).
+ */
 export interface HardState {
   readonly term: Term;
   /** The candidate that got this member's vote in this term. */
   readonly vote: MemberId | undefined;
-  /** The commit index, which saves work after a restart. No message waits for it, except for commits of configuration changes. */
+  /**
+   * The commit index, which saves work after a restart. No message waits for it, except for commits of
+   * configuration changes.
+   */
   readonly commit: LogIndex;
 }
 

@@ -3,7 +3,9 @@ import type { Envelope, Message } from "../src/message";
 import type { MemberId } from "../src/types";
 import type { SimulatedDisk } from "./simulated-disk";
 
-/** True if the disk of `sender` already holds the term, vote and log that the message reveals (thesis §3.8). */
+/**
+ * True if the disk of `sender` already holds the term, vote and log that the message reveals (thesis §3.8).
+ */
 export function isBackedBy(disk: SimulatedDisk, sender: MemberId, { to, message }: Envelope): boolean {
   const { term, vote } = disk.hardState;
   const hasVoted = (candidate: MemberId): boolean =>

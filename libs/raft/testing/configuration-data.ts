@@ -3,8 +3,9 @@ import { changeConfiguration, type ConfigurationChange } from "../src/configurat
 import type { Configuration, Entry, MemberId } from "../src/types";
 
 /**
- * The data of configuration entries in specs, for example "replace 1 4". An empty text ends a joint configuration. In
- * production the shell defines this format. " @o2" at the end names a new object of the witness.
+ * The data of configuration entries in specs, for example "replace 1 4". An empty text ends a joint
+ * configuration. In production the shell defines this format. " @o2" at the end names a new object of the
+ * witness.
  */
 export function configurationData(change: ConfigurationChange, witnessKey?: string): Uint8Array {
   return utf8(describeChange(change) + (witnessKey === undefined ? "" : ` @${witnessKey}`));
@@ -35,7 +36,10 @@ export function configurationAfter(configuration: Configuration, entries: readon
   return result;
 }
 
-/** Returns the change that leaves a joint configuration. Specs store nothing beside the configuration. So an exchange of one voter counts as a replacement, and any other as a switch. */
+/**
+ * Returns the change that leaves a joint configuration. Specs store nothing beside the configuration. So an
+ * exchange of one voter counts as a replacement, and any other as a switch.
+ */
 function leaveJointChange({ incoming, outgoing }: Configuration): ConfigurationChange {
   const demoted = outgoing.filter((id) => !incoming.includes(id));
   return {

@@ -33,8 +33,9 @@ const OPTION_NAMES: Readonly<Record<string, keyof RaftOptions>> = {
 };
 
 /**
- * A cluster in which nothing happens by itself: the transcript says which messages arrive, which writes complete, and
- * when time passes. Election timeouts are fixed: 13 ticks for n1, 14 for n2, and so on, with a minimum of 10.
+ * A cluster in which nothing happens by itself: the transcript says which messages arrive, which writes
+ * complete, and when time passes. Election timeouts are fixed: 13 ticks for n1, 14 for n2, and so on, with a
+ * minimum of 10.
  */
 export class InteractionEnvironment {
   readonly #members = new Map<string, SimulatedMember>();
@@ -201,7 +202,10 @@ export class InteractionEnvironment {
     }
   }
 
-  /** Advances time on one member until it campaigns, and on the others just enough that they accept its campaign. */
+  /**
+   * Advances time on one member until it campaigns, and on the others just enough that they accept its
+   * campaign.
+   */
   #campaign(candidate: SimulatedMember): void {
     for (const other of this.#members.values()) {
       if (other === candidate || !other.running || other.raft.status().role === "leader") continue;
@@ -240,7 +244,10 @@ export class InteractionEnvironment {
     this.#print(`${nameOf(member.id)} incarnation=${member.disk.incarnation}`);
   }
 
-  /** Delivers all messages and completes all writes among the named members (or all members) until nothing is left. */
+  /**
+   * Delivers all messages and completes all writes among the named members (or all members) until nothing is
+   * left.
+   */
   #stabilize(command: TranscriptCommand): void {
     const members =
       command.positional.length === 0 ? [...this.#members.values()] : this.#namedMembers(command);

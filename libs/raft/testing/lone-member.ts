@@ -38,8 +38,8 @@ export const term = (value: number): Term => value as Term;
 export const logIndex = (index: number): LogIndex => index as LogIndex;
 
 /**
- * Member 1 alone: the test plays the other members. Its disk and state machine complete everything at once, unless
- * `defersWrites` or `defersApplies` is set. Its effects are kept until the test takes them.
+ * Member 1 alone: the test plays the other members. Its disk and state machine complete everything at once,
+ * unless `defersWrites` or `defersApplies` is set. Its effects are kept until the test takes them.
  */
 export class LoneMember {
   readonly raft: Raft;
@@ -105,7 +105,11 @@ export class LoneMember {
     for (let ticked = 0; ticked < count; ticked += 1) this.step({ kind: "tick" });
   }
 
-  /** Ticks until it stops being a follower. @returns The number of ticks. */
+  /**
+   * Ticks until it stops being a follower.
+   *
+   * @returns The number of ticks.
+   */
   tickUntilCampaign(): number {
     for (let ticks = 1; ticks <= 2 * RAFT_DEFAULTS.electionTimeoutTicks; ticks += 1) {
       this.tick();

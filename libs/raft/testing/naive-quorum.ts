@@ -19,7 +19,8 @@ export function isQuorum(
 }
 
 /**
- * True if every quorum of `a` shares a member with every quorum of `b`. Tries all sets of members, so use few members.
+ * True if every quorum of `a` shares a member with every quorum of `b`. Tries all sets of members, so use few
+ * members.
  */
 export function quorumsIntersect(a: Configuration, b: Configuration, claims?: Claims<MemberId>): boolean {
   const all = [...new Set([...a.incoming, ...a.outgoing, ...b.incoming, ...b.outgoing])];

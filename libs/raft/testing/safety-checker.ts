@@ -166,8 +166,9 @@ export class SafetyChecker {
   }
 
   /**
-   * Checks that a candidate or leader is at most one change behind. Each configuration entry in a log may be in effect elsewhere. Voters that are two entries behind may elect a second
-   * leader, but only after a partition at the right moment, which few runs have.
+   * Checks that a candidate or leader is at most one change behind. Each configuration entry in a log may be
+   * in effect elsewhere. Voters that are two entries behind may elect a second leader, but only after a
+   * partition at the right moment, which few runs have.
    */
   #checkKnowsVoters(member: MemberId, { role, applied }: RaftStatus): void {
     const ahead = this.logOf(member)
@@ -258,7 +259,9 @@ export class SafetyChecker {
       );
   }
 
-  /** A member that isn't the leader may only commit entries that a leader has committed, and must hold them. */
+  /**
+   * A member that isn't the leader may only commit entries that a leader has committed, and must hold them.
+   */
   #checkFollowerCommit(member: MemberId, commit: LogIndex): void {
     if (commit === this.#commits.get(member)) return;
     this.#commits.set(member, commit);
@@ -267,7 +270,8 @@ export class SafetyChecker {
   }
 
   /**
-   * A leader may change the membership only after it has committed an entry in its term and applied the change before.
+   * A leader may change the membership only after it has committed an entry in its term and applied the
+   * change before.
    */
   #checkConfigurationChange(member: MemberId, { term, applied }: RaftStatus): void {
     if (!this.#committed.some(({ entry }) => entry.term === term)) {
@@ -314,8 +318,8 @@ export class SafetyChecker {
   }
 
   /**
-   * No member may act on a configuration change whose commit it could forget in a crash. Changes inside a snapshot are
-   * safe, because other members know them for good.
+   * No member may act on a configuration change whose commit it could forget in a crash. Changes inside a
+   * snapshot are safe, because other members know them for good.
    */
   #checkChangesSettled({ id, disk, raft }: SimulatedMember, upTo: LogIndex, action: string): void {
     if (upTo <= disk.durableCommit) return;

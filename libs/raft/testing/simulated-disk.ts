@@ -8,7 +8,8 @@ import { configurationAfter } from "./configuration-data";
 export type PersistEffect = Extract<RaftEffect, { kind: "persist" }>;
 
 /**
- * The durable data of a simulated member: only completed writes survive a crash, and corruption may lose some of them too.
+ * The durable data of a simulated member: only completed writes survive a crash, and corruption may lose some
+ * of them too.
  */
 export class SimulatedDisk {
   #compacted: SnapshotHead;
@@ -22,8 +23,8 @@ export class SimulatedDisk {
   /** The newest lost entry, if the log is not yet as complete again. */
   #repairUntil: EntryId | undefined;
   /**
-   * The entries that the newest truncation removed, and the commit index before it. Cleared once the log starts after
-   * them.
+   * The entries that the newest truncation removed, and the commit index before it. Cleared once the log
+   * starts after them.
    */
   #replaced:
     { readonly entries: readonly Entry[]; readonly from: LogIndex; readonly commit: LogIndex } | undefined;
@@ -81,8 +82,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * True if the disk holds an entry with this history, has compacted it, or has lost it but will get it back before it
-   * acts on it.
+   * True if the disk holds an entry with this history, has compacted it, or has lost it but will get it back
+   * before it acts on it.
    */
   hasEntry(index: LogIndex, chain: number): boolean {
     const isLost = this.#lost.some((entry) => entry.index === index && entry.chain === chain);
@@ -97,7 +98,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * Drops the last `count` entries, as a corrupt write-ahead log would. Term and vote are stored elsewhere and stay.
+   * Drops the last `count` entries, as a corrupt write-ahead log would. Term and vote are stored elsewhere
+   * and stay.
    *
    * @param noticed True if the next start detects the loss.
    */
@@ -190,8 +192,8 @@ export class SimulatedDisk {
    * @param applied The index up to which the state machine keeps its state.
    */
   crash(applied: LogIndex): void {
-    // Once the log starts after a staged snapshot, the snapshot is the state, even if the crash came before it was
-    // installed.
+    // Once the log starts after a staged snapshot, the snapshot is the state, even if the crash came before
+    // it was installed.
     if (this.staged === this.#compacted.index) return this.install();
     this.staged = undefined;
     this.#applied = applied;
@@ -229,8 +231,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * Records lost entries as a real start does. The old entries that are back may have a later term than the lost ones.
-   * Then the repair ends with an entry of a still later term.
+   * Records lost entries as a real start does. The old entries that are back may have a later term than the
+   * lost ones. Then the repair ends with an entry of a still later term.
    */
   #noticeLost(lost: readonly Entry[]): void {
     this.#lost.push(...lost);

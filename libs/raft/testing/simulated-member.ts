@@ -25,8 +25,8 @@ type SnapshotEffect = Extract<
 >;
 
 /**
- * The core with a shell that the test controls: writes, applies and fetches wait until the test completes them. A
- * crash loses those that are not completed.
+ * The core with a shell that the test controls: writes, applies and fetches wait until the test completes
+ * them. A crash loses those that are not completed.
  */
 export class SimulatedMember {
   readonly id: MemberId;
@@ -43,7 +43,10 @@ export class SimulatedMember {
   #raft: Raft | undefined;
   /** The first entry that the state machine can't apply. A restart doesn't fix that, but a snapshot does. */
   #failsFrom = Infinity;
-  /** While the member is blocked: the number of configuration entries that it has read beyond its applied index. */
+  /**
+   * While the member is blocked: the number of configuration entries that it has read beyond its applied
+   * index.
+   */
   #changesRead: number | undefined;
 
   constructor(options: SimulatedMemberOptions, dependencies: SimulatedMemberDependencies) {
@@ -195,8 +198,8 @@ export class SimulatedMember {
   }
 
   /**
-   * Performs the next snapshot effect: removes a part of the log, opens a view, fetches a snapshot or installs it.
-   * `succeeds` tells whether a fetch gets the complete snapshot.
+   * Performs the next snapshot effect: removes a part of the log, opens a view, fetches a snapshot or
+   * installs it. `succeeds` tells whether a fetch gets the complete snapshot.
    *
    * @returns False if there was none.
    */

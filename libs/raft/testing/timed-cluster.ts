@@ -16,7 +16,10 @@ export function toMemberId(number: number): MemberId {
   return BigInt(number) as MemberId;
 }
 
-/** Voters with a witness and the default timeouts, whose messages and disks take no time. Member 1 leads, and a further member waits. */
+/**
+ * Voters with a witness and the default timeouts, whose messages and disks take no time. Member 1 leads, and
+ * a further member waits.
+ */
 export class TimedCluster {
   readonly store = new WitnessStore();
   readonly members: readonly SimulatedMember[];
@@ -98,7 +101,8 @@ export class TimedCluster {
   }
 
   /**
-   * Advances time until a condition holds, and returns the ticks that this took, or `Infinity` if it never does.
+   * Advances time until a condition holds, and returns the ticks that this took, or `Infinity` if it never
+   * does.
    *
    * @returns `Infinity` if it never happens.
    */

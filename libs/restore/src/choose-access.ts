@@ -37,7 +37,8 @@ export class AccessChoiceError extends Error {
 }
 
 /**
- * Returns the users, roles and quotas that `usersFrom` has chosen. Returns `undefined` if the restore already ends with those that the restore point had.
+ * Returns the users, roles and quotas that `usersFrom` has chosen. Returns `undefined` if the restore already
+ * ends with those that the restore point had.
  *
  * @throws {AccessChoiceError}
  */
@@ -52,7 +53,8 @@ export async function chooseAccess(
   const read = (side: BackupChain): Promise<AuthAndQuotas | undefined> =>
     readAccess(readLastOfChain(repository, side)).catch((error: unknown) => {
       const isLost = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
-      // If the lost backup is part of the restored chain, rethrow, so that the caller looks for another chain.
+      // If the lost backup is part of the restored chain, rethrow, so that the caller looks for another
+      // chain.
       if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
       throw error;
     });

@@ -13,8 +13,8 @@ import { openState } from "./open-state";
 export interface RestoredBackup {
   readonly kind: "full" | "incremental";
   /**
-   * Its chunks, each an encoded `SnapshotRows`. They are valid only if all can be read without an error. Several incremental backups may
-   * follow each other here, with an empty chunk between them.
+   * Its chunks, each an encoded `SnapshotRows`. They are valid only if all can be read without an error.
+   * Several incremental backups may follow each other here, with an empty chunk between them.
    */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
@@ -71,7 +71,10 @@ export class HashMismatchError extends Error {
   }
 }
 
-/** The number of rows of ordinary size that are hashed in one step before yielding: 1 MiB at most. Writing a segment takes the agent dozens of event loop turns, and each waits for one step. */
+/**
+ * The number of rows of ordinary size that are hashed in one step before yielding: 1 MiB at most. Writing a
+ * segment takes the agent dozens of event loop turns, and each waits for one step.
+ */
 const HASH_ROWS_PER_STEP = 250;
 /** The compaction work per step for a restore that has its thread to itself: 16 MiB at most. */
 const COMPACTION_WORK_PER_STEP = 4000;

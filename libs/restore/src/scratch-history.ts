@@ -25,7 +25,10 @@ export interface EventBatch {
 /** A batch ends after this many events or bytes have been read, whether or not they match the filter. */
 const BATCH_LIMITS = { events: 1000, bytes: 4 * 1024 * 1024 };
 
-/** The event history in a chain of backups, replayed into a temporary directory. A restore would compact it as far as the cluster had. Here it reaches back to the last compaction before the full backup. */
+/**
+ * The event history in a chain of backups, replayed into a temporary directory. A restore would compact it as
+ * far as the cluster had. Here it reaches back to the last compaction before the full backup.
+ */
 export class ScratchHistory implements AsyncDisposable {
   private constructor(
     private readonly view: ReadView,
@@ -51,7 +54,11 @@ export class ScratchHistory implements AsyncDisposable {
     return version && withValues(this.view, [version])[0];
   };
 
-  /** Yields the events of the wanted keys in order. @param after Not below the compact revision of the full backup. */
+  /**
+   * Yields the events of the wanted keys in order.
+   *
+   * @param after Not below the compact revision of the full backup.
+   */
   *events(after: number, isWanted: (key: Uint8Array) => boolean): Generator<EventBatch, void> {
     let matching: Event[] = [];
     let reached = after;

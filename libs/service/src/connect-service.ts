@@ -21,7 +21,9 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /** Set if the service's member runs the broker. The other members' brokers don't know this service's key. */
+  /**
+   * Set if the service's member runs the broker. The other members' brokers don't know this service's key.
+   */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -37,19 +39,28 @@ export interface ServiceConnectionOptions extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
-  /** Restricts the connection to the messages of one cluster. By default it carries those of all clusters with this name. */
+  /**
+   * Restricts the connection to the messages of one cluster. By default it carries those of all clusters with
+   * this name.
+   */
   readonly scope?: ClusterScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
   readonly logger: Pick<Logger, "warn">;
-  /** Called when the broker denies something that the service needs. It must exit the process, and may be called again until then. */
+  /**
+   * Called when the broker denies something that the service needs. It must exit the process, and may be
+   * called again until then.
+   */
   readonly failed?: ((error: BrokerDeniedError) => void) | undefined;
   /** The direct links, which carry some messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }
 
-/** The liveness pings that all connections of this process share, if they go to the broker that this process runs. */
+/**
+ * The liveness pings that all connections of this process share, if they go to the broker that this process
+ * runs.
+ */
 export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 
 /**
@@ -68,7 +79,8 @@ export async function connectService(
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
-  // Only connections that receive applications' requests need a memory limit. Those of a raft-node and those with a `purpose` don't.
+  // Only connections that receive applications' requests need a memory limit. Those of a raft-node and those
+  // with a `purpose` don't.
   const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {

@@ -18,7 +18,9 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Only a backup agent sets this. The members then know the age of its last backup even after it has exited. */
+  /**
+   * Only a backup agent sets this. The members then know the age of its last backup even after it has exited.
+   */
   readonly backups?: () => BackupRecency;
 }
 
@@ -27,7 +29,11 @@ const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
 const FORGET_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/** Sends heartbeats of a separate service to all members, and on disposal a notice of its graceful shutdown. The members remember them, so every gateway can report a service that has died, even if a member on the same machine has died with it. */
+/**
+ * Sends heartbeats of a separate service to all members, and on disposal a notice of its graceful shutdown.
+ * The members remember them, so every gateway can report a service that has died, even if a member on the
+ * same machine has died with it.
+ */
 export function reportPresence(
   service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
@@ -48,7 +54,8 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies StatusReports["presence"]);
-      // A fan-out sends on the feed subject, because the brokers' permissions don't let it use the status subject.
+      // A fan-out sends on the feed subject, because the brokers' permissions don't let it use the status
+      // subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender, json } })

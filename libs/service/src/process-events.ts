@@ -3,7 +3,8 @@ import { asError } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Calls `exit` for each uncaught exception and unhandled rejection. It must end the process, because the state after such an error is unknown.
+ * Calls `exit` for each uncaught exception and unhandled rejection. It must end the process, because the
+ * state after such an error is unknown.
  *
  * @returns A function that removes the handlers, so that another part of the process can install its own.
  */
@@ -14,16 +15,23 @@ export function onUnexpectedError(exit: (error: Error) => void): () => void {
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
 }
 
-/** Logs an unexpected exception that was caught while a client's request was read. It ends only that request or its connection, and not the process. */
+/**
+ * Logs an unexpected exception that was caught while a client's request was read. It ends only that request
+ * or its connection, and not the process.
+ */
 export function logRequestBug(logger: Pick<Logger, "error">, error: unknown): void {
   logger.error("a request has met a bug, and was ended", { error: asError(error) });
 }
 
-/** A second signal within this time is a duplicate of the first one. Ctrl-C reaches the whole process group, and the parent process (npm, a supervisor) may pass it on as well. */
+/**
+ * A second signal within this time is a duplicate of the first one. Ctrl-C reaches the whole process group,
+ * and the parent process (npm, a supervisor) may pass it on as well.
+ */
 const DUPLICATE_SIGNAL_MS = 500;
 
 /**
- * Calls `stop` at the first SIGTERM or SIGINT. A later one ends the process at once, with the exit code 128 plus the signal's number.
+ * Calls `stop` at the first SIGTERM or SIGINT. A later one ends the process at once, with the exit code 128
+ * plus the signal's number.
  *
  * @param stop Called once.
  */

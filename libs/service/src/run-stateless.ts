@@ -20,7 +20,10 @@ export const STATELESS_EXIT = {
   cannotStart: 64,
   /** No broker could be reached, or a broker refused the connection. */
   brokerUnavailable: 69,
-  /** The broker denies a subject that the process needs, the credentials can't be used, or the broker has unfit settings. */
+  /**
+   * The broker denies a subject that the process needs, the credentials can't be used, or the broker has
+   * unfit settings.
+   */
   brokerDenied: 76,
   /** A bug, or a full disk. */
   crashed: 70,
@@ -50,7 +53,9 @@ export interface ProcessEnvironment {
 }
 
 /**
- * The `main` of a stateless service: parses its options, runs it, and exits with the right code. SIGTERM or SIGINT stops it gracefully, even while it waits for a broker. A second signal ends it at once. An unexpected error ends it too, because the state after it is unknown.
+ * The `main` of a stateless service: parses its options, runs it, and exits with the right code. SIGTERM or
+ * SIGINT stops it gracefully, even while it waits for a broker. A second signal ends it at once. An
+ * unexpected error ends it too, because the state after it is unknown.
  *
  * @param service Name in logs and traces: `quorate-kv-gateway`.
  */

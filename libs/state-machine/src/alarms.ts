@@ -26,8 +26,8 @@ interface AlarmChange {
 }
 
 /**
- * The active alarms. They are replicated state and changed only by commands. There are few of them, so all are kept in memory, in
- * the order of their rows.
+ * The active alarms. They are replicated state and changed only by commands. There are few of them, so all
+ * are kept in memory, in the order of their rows.
  */
 export class Alarms {
   #active: readonly Alarm[];
@@ -105,7 +105,12 @@ export class Alarms {
   }
 }
 
-/** True if the corrupt members are known and a majority of healthy ones is left. Corrupt members are fenced and take no part, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Removed members don't count. With a witness, a healthy half is enough. */
+/**
+ * True if the corrupt members are known and a majority of healthy ones is left. Corrupt members are fenced
+ * and take no part, so writes are as safe as if these members were down. An alarm without a member id means
+ * that no majority agrees on the state. Removed members don't count. With a witness, a healthy half is
+ * enough.
+ */
 function hasHealthyMajority(
   corrupt: readonly Alarm[],
   { members, removed, configuration }: Membership,
@@ -117,7 +122,10 @@ function hasHealthyMajority(
   return corrupt.every(isKnown) && couldBeQuorum(configuration, (id) => !hasAlarm(id));
 }
 
-/** True if a NOSPACE alarm refuses the command. As in etcd, a put counts even if it makes a value smaller, and so does a transaction with a put anywhere. */
+/**
+ * True if a NOSPACE alarm refuses the command. As in etcd, a put counts even if it makes a value smaller, and
+ * so does a transaction with a put anywhere.
+ */
 function addsData(command: Command): boolean {
   return (
     command.kind === "put" ||

@@ -2,7 +2,9 @@ import { ApplyReports, OPERATOR } from "./apply-reports";
 
 const MEMBERS = [1n, 2n, 3n];
 
-/** "member:attempt:positions", in the order of the log. "?" at the end: the member may have applied the entry. */
+/**
+ * "member:attempt:positions", in the order of the log. "?" at the end: the member may have applied the entry.
+ */
 function read(...log: readonly string[]): ApplyReports {
   const reports = new ApplyReports(MEMBERS);
   for (const line of log) {

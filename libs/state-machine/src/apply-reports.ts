@@ -6,9 +6,15 @@ export interface ApplyReport {
   readonly memberId: bigint;
   /** Rises with each report of a member, also after restarts, so that a delayed older report is ignored. */
   readonly attempt: number;
-  /** Positions of the failing requests in the entry. Empty: the member withdraws its last report and tries again. */
+  /**
+   * Positions of the failing requests in the entry. Empty: the member withdraws its last report and tries
+   * again.
+   */
   readonly failing: readonly number[];
-  /** The member lost the end of its state and may have applied the entry before. Then only an operator can decide. */
+  /**
+   * The member lost the end of its state and may have applied the entry before. Then only an operator can
+   * decide.
+   */
   readonly mayHaveApplied: boolean;
 }
 
@@ -18,12 +24,12 @@ export const OPERATOR = 0n;
 /**
  * Decides which requests of an entry are void, from the reports after that entry in the log.
  *
- * A request is void only after every member has reported that it can't apply the entry. A member that has applied the entry never
- * reports it. If the member has lost the end of its state, it can't know, and sets `mayHaveApplied`. So a request that may have been
- * acknowledged is never discarded without an operator.
+ * A request is void only after every member has reported that it can't apply the entry. A member that has
+ * applied the entry never reports it. If the member has lost the end of its state, it can't know, and sets
+ * `mayHaveApplied`. So a request that may have been acknowledged is never discarded without an operator.
  *
- * All members read the same log and reach the same decision. If the rest of the entry still fails, members report again in a new
- * round.
+ * All members read the same log and reach the same decision. If the rest of the entry still fails, members
+ * report again in a new round.
  */
 export class ApplyReports {
   readonly #reports = new Map<bigint, ApplyReport>();

@@ -44,7 +44,10 @@ export class AuthStore {
     return undefined;
   }
 
-  /** Returns the encoded state for the effect hash if it has changed since `before`, and otherwise empty bytes. */
+  /**
+   * Returns the encoded state for the effect hash if it has changed since `before`, and otherwise empty
+   * bytes.
+   */
   encodedSince(before: AuthState): Uint8Array {
     return before === this.state ? EMPTY_BYTES : this.#pendingRow!;
   }
@@ -62,7 +65,8 @@ export function storeAuth(batch: StateBatch, state: AuthState): void {
 }
 
 /**
- * Returns the value of a row as backups and restored states have it: without the token signing key. Anyone who knows this key can log in as any user.
+ * Returns the value of a row as backups and restored states have it: without the token signing key. Anyone
+ * who knows this key can log in as any user.
  *
  * @throws {UnsupportedVersionError} A newer build wrote the row.
  */
@@ -72,7 +76,8 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
 }
 
 /**
- * Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for any other row.
+ * Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for
+ * any other row.
  *
  * @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`.
  */

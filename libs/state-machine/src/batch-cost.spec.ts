@@ -12,7 +12,9 @@ import {
 import { StateFixture } from "../testing/state-fixture";
 import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "./types";
 
-/** Every visit of a row, in memory or in the store, compares or names its key. So these calls count the work. */
+/**
+ * Every visit of a row, in memory or in the store, compares or names its key. So these calls count the work.
+ */
 const mockWork = { keys: 0 };
 jest.mock("../../base/src/bytes", () => {
   const real = jest.requireActual<typeof import("@quorate/base")>("../../base/src/bytes");
@@ -44,7 +46,10 @@ interface Target {
 
 type Request = (target: Target) => Command;
 
-/** The compiler asks for a row for each new kind of command. Those without requests touch no keys and no leases. */
+/**
+ * The compiler asks for a row for each new kind of command. Those without requests touch no keys and no
+ * leases.
+ */
 const REQUESTS: Record<Command["kind"], Record<string, Request>> = {
   put: {
     "a new key": ({ key }) => put(`${key}2`, "v"),

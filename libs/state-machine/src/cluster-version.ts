@@ -13,8 +13,8 @@
 export const CLUSTER_VERSION_MAX = 12;
 
 /**
- * Only a newer build can apply this entry or read this store. Skipping it would make this replica differ from the others, so the
- * member must stop without writing anything.
+ * Only a newer build can apply this entry or read this store. Skipping it would make this replica differ from
+ * the others, so the member must stop without writing anything.
  */
 export class UnsupportedVersionError extends Error {
   override readonly name = "UnsupportedVersionError";

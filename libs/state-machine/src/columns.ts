@@ -1,19 +1,28 @@
 import { binaryString } from "@quorate/base";
 import { KEY_BYTES_MAX, type MvccColumn, type ReadView, type WriteBatch } from "@quorate/mvcc";
 
-/** The columns of applied state. `meta` holds the applied position and the store's revisions, in the same batch. */
+/**
+ * The columns of applied state. `meta` holds the applied position and the store's revisions, in the same
+ * batch.
+ */
 export type StateColumn = MvccColumn | "lease" | "meta";
 
 /** How a column is used: which hashes, snapshots, backups and exports include it. */
 export interface ColumnUse {
   /** Whether the column is part of `StateMachine.hash`, which covers the whole store of one member. */
   readonly isHashed: boolean;
-  /** Whether the column is part of Raft snapshots, which go to a member that the log can no longer bring up to date. */
+  /**
+   * Whether the column is part of Raft snapshots, which go to a member that the log can no longer bring up to
+   * date.
+   */
   readonly isInSnapshots: boolean;
   readonly isInFullBackups: boolean;
   /** The rows in an incremental backup. "none" needs a column that is rebuilt from the rows of `event`. */
   readonly inIncrementalBackups: "all" | "changed" | "none";
-  /** Whether the column is part of `etcdctl snapshot save`. If users can change the column, `quorate export` needs it too. */
+  /**
+   * Whether the column is part of `etcdctl snapshot save`. If users can change the column, `quorate export`
+   * needs it too.
+   */
   readonly isExported: boolean;
   /** Whether the column's bytes count towards the storage quota. */
   readonly isData: boolean;
@@ -22,11 +31,13 @@ export interface ColumnUse {
 }
 
 /**
- * The list of columns. Everything that stores, sends or hashes rows reads it. CONTRIBUTING.md has the steps for a new column.
+ * The list of columns. Everything that stores, sends or hashes rows reads it. CONTRIBUTING.md has the steps
+ * for a new column.
  *
- * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't be judged without its
- * compact revision. The other columns of which incremental backups have "all" rows follow, so that they can be read without the keys.
- * `event` comes last, because etcd stores changes by revision.
+ * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't
+ * be judged without its compact revision. The other columns of which incremental backups have "all" rows
+ * follow, so that they can be read without the keys. `event` comes last, because etcd stores changes by
+ * revision.
  */
 export const COLUMN_USES = {
   meta: {
@@ -77,8 +88,8 @@ export const COLUMN_USES = {
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
 
 /**
- * The rows of `meta`, by the beginning of their keys. A "member" row differs between members with the same state, so backups neither
- * compare nor continue it.
+ * The rows of `meta`, by the beginning of their keys. A "member" row differs between members with the same
+ * state, so backups neither compare nor continue it.
  */
 export const META_ROWS = {
   format: "cluster",
@@ -108,14 +119,20 @@ export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean 
   return row !== undefined && META_ROWS[row] === "member";
 }
 
-/** The columns that are exported. A `switch` over them that ends with `assertNever` doesn't compile if a column is missing. */
+/**
+ * The columns that are exported. A `switch` over them that ends with `assertNever` doesn't compile if a
+ * column is missing.
+ */
 export type ExportedColumn = {
   [column in StateColumn]: (typeof COLUMN_USES)[column]["isExported"] extends true ? column : never;
 }[StateColumn];
 
 export const STATE_COLUMNS = Object.keys(COLUMN_USES) as readonly StateColumn[];
 export const SMALL_COLUMNS = columnsWith(({ isSmall }) => isSmall);
-/** About the longest row key, for the columns whose row keys contain a user's key. `history` stores each zero byte as two. */
+/**
+ * About the longest row key, for the columns whose row keys contain a user's key. `history` stores each zero
+ * byte as two.
+ */
 export const ROW_KEY_BYTES_MAX: Readonly<Partial<Record<StateColumn, number>>> = {
   lease: KEY_BYTES_MAX,
   latest: KEY_BYTES_MAX,

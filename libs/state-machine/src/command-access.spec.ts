@@ -35,7 +35,10 @@ const nested = (...operations: readonly RequestOp[]): Command =>
   txn({ success: [txn({ failure: operations })] });
 const version: CompareTarget = { kind: "version", operand: 9 };
 
-/** Users who may read `r…`, write `w…`, or both `b…`. Lease 1 has keys of them all, lease 2 only `w1`, lease 3 none. */
+/**
+ * Users who may read `r…`, write `w…`, or both `b…`. Lease 1 has keys of them all, lease 2 only `w1`, lease 3
+ * none.
+ */
 function store(): StateFixture {
   const state = new StateFixture();
   const commands: readonly AuthCommand[] = [

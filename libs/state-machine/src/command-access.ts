@@ -13,7 +13,11 @@ export interface CallerAccess {
   readonly keysOfLease: (id: LeaseId) => Iterable<Uint8Array>;
 }
 
-/** Checks that the caller may run the command while authentication is on, and returns the error if not. Every kind of command and every nested request has its rule here. The rules run in the same order as in etcd, so that a request with several faults gets etcd's error. */
+/**
+ * Checks that the caller may run the command while authentication is on, and returns the error if not. Every
+ * kind of command and every nested request has its rule here. The rules run in the same order as in etcd, so
+ * that a request with several faults gets etcd's error.
+ */
 export function authorizeCommand(context: CallerAccess, command: Command): AuthError | undefined {
   const { access, caller } = context;
   switch (command.kind) {
@@ -33,7 +37,8 @@ export function authorizeCommand(context: CallerAccess, command: Command): AuthE
       return command.request.action === "count" ? undefined : access.checkRoot(caller);
     case "compact":
     case "alarm":
-      // Leaders also propose these commands, without a caller. Gateways set a caller for each request of a client.
+      // Leaders also propose these commands, without a caller. Gateways set a caller for each request of a
+      // client.
       return caller === undefined ? undefined : access.checkRoot(caller);
     case "lease-expire":
     case "lease-checkpoint":
@@ -88,7 +93,8 @@ function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest)
   const range = { key, rangeEnd: undefined };
   return (
     access.checkWrite(caller, range) ??
-    // Attaching a key to a lease needs write access to the lease's keys: the end of the lease would delete the key, and its keys show who else uses it.
+    // Attaching a key to a lease needs write access to the lease's keys: the end of the lease would delete
+    // the key, and its keys show who else uses it.
     (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
     (prevKv ? access.checkRead(caller, range) : undefined)
   );
@@ -103,7 +109,10 @@ function authorizeDelete(
   );
 }
 
-/** Checks both branches of a transaction, because which one runs would reveal something about the compared keys. */
+/**
+ * Checks both branches of a transaction, because which one runs would reveal something about the compared
+ * keys.
+ */
 function authorizeTxn(
   context: CallerAccess,
   { compare, success, failure }: TxnRequest,

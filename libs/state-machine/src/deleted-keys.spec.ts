@@ -5,7 +5,10 @@ import { StateFixture } from "../testing/state-fixture";
 
 const keyAt = (at: number) => `k${String(at).padStart(5, "0")}`;
 
-/** Returns how many deleted keys lie within the scans of a repeated request for ten keys. RocksDB may pass each of them. */
+/**
+ * Returns how many deleted keys lie within the scans of a repeated request for ten keys. RocksDB may pass
+ * each of them.
+ */
 function deletedKeysInScans(
   deleted: number,
   [before, after]: readonly number[],

@@ -36,8 +36,8 @@ const HEADER_BYTES = 24;
 const FRAME_SCRATCH = new ScratchMemory();
 
 /**
- * The effect hash after an entry, computed from the hash before it. Members with different hashes at the same index have diverged.
- * CRC-32 finds accidental differences; it can't detect forged ones.
+ * The effect hash after an entry, computed from the hash before it. Members with different hashes at the same
+ * index have diverged. CRC-32 finds accidental differences; it can't detect forged ones.
  */
 export function chainEffects(before: number, effects: EntryEffects): number {
   const { outcomes } = effects;
@@ -60,7 +60,10 @@ function chainBytes(bytes: Uint8Array, chained: number): number {
   return bytes.length === 0 ? chained : crc32(bytes, chained);
 }
 
-/** Computes the result of `chainBytes` from a checksum, without the bytes. This works because a CRC is linear: crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed). */
+/**
+ * Computes the result of `chainBytes` from a checksum, without the bytes. This works because a CRC is linear:
+ * crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed).
+ */
 function chainChecksum(checksum: Checksum | undefined, chained: number): number {
   if (checksum === undefined) return chained;
   const zeros = new Uint8Array(Math.min(checksum.length, 64 * 1024));
@@ -70,7 +73,10 @@ function chainChecksum(checksum: Checksum | undefined, chained: number): number 
   return (~inverted ^ checksum.crc) >>> 0;
 }
 
-/** Returns the number that stands for an outcome in the effect hash. Members of different versions compare these numbers, so never reuse or change one. */
+/**
+ * Returns the number that stands for an outcome in the effect hash. Members of different versions compare
+ * these numbers, so never reuse or change one.
+ */
 function outcomeCode(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorCode(outcome.error);
   const { response } = outcome;

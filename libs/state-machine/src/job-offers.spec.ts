@@ -14,7 +14,10 @@ const READY: RangeRequest = {
   ...{ minModRevision: NONE, maxModRevision: NONE, minCreateRevision: NONE, maxCreateRevision: NONE },
 };
 
-/** Overwrites the values that it has looked up at its next call, as an engine may. The rows of a scan must stay valid. */
+/**
+ * Overwrites the values that it has looked up at its next call, as an engine may. The rows of a scan must
+ * stay valid.
+ */
 function reusingMemory(view: ReadView<StateColumn>): ReadView<StateColumn> {
   let lent: readonly (Uint8Array | undefined)[] = [];
   const getMany: typeof view.getMany = (column, keys) => {

@@ -1,9 +1,15 @@
 /**
- * Distributes the ready jobs of a queue to its workers, oldest first, so that no two workers try to claim the same job.
+ * Distributes the ready jobs of a queue to its workers, oldest first, so that no two workers try to claim the
+ * same job.
  *
- * Workers that read the oldest jobs all get the same ones, and all claims but one fail. So they query the leader, which leaves out the jobs that it has just offered to others. An offer is a soft reservation: it lasts until its worker's next request, and at most {@link OFFER_TTL_MS}.
+ * Workers that read the oldest jobs all get the same ones, and all claims but one fail. So they query the
+ * leader, which leaves out the jobs that it has just offered to others. An offer is a soft reservation: it
+ * lasts until its worker's next request, and at most {@link OFFER_TTL_MS}.
  *
- * Offers are only advisory, and not part of the replicated state. A claim is still the worker's own transaction, which compares the job's key. So a new leader, an evicted offer or a worker that doesn't query the leader can only make a claim fail. A command that claims "the oldest job" would save a round trip. But after a lost response, its worker wouldn't know which job it has got.
+ * Offers are only advisory, and not part of the replicated state. A claim is still the worker's own
+ * transaction, which compares the job's key. So a new leader, an evicted offer or a worker that doesn't query
+ * the leader can only make a claim fail. A command that claims "the oldest job" would save a round trip. But
+ * after a lost response, its worker wouldn't know which job it has got.
  */
 import { binaryString, binaryStringToBytes, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
 import {
@@ -17,9 +23,16 @@ import {
 import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
-/** How long an offer lasts. If a worker dies before it claims its offered jobs, they wait this long. Claims need less time, even in a busy cluster. */
+/**
+ * How long an offer lasts. If a worker dies before it claims its offered jobs, they wait this long. Claims
+ * need less time, even in a busy cluster.
+ */
 export const OFFER_TTL_MS = 2000;
-/** How often a search restarts at the front of its queue, where an older job may have become ready again. In between, a search continues where the last one stopped, so that its cost doesn't grow with the number of workers. */
+/**
+ * How often a search restarts at the front of its queue, where an older job may have become ready again. In
+ * between, a search continues where the last one stopped, so that its cost doesn't grow with the number of
+ * workers.
+ */
 export const RESCAN_INTERVAL_MS = 100;
 /** The memory limit of each table. Above it, the oldest entries are evicted. */
 const BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
@@ -73,7 +86,8 @@ export class JobOffers {
    * Serves a range over the ready jobs of a queue, with up to `limit` of them.
    *
    * @param now The time in milliseconds.
-   * @returns `undefined` if the read must be served as an ordinary range. That includes callers who may not claim jobs, because they must not withhold jobs from others.
+   * @returns `undefined` if the read must be served as an ordinary range. That includes callers who may not
+   *   claim jobs, because they must not withhold jobs from others.
    */
   offerJobs(
     read: RangeRead,
@@ -87,12 +101,14 @@ export class JobOffers {
     const { request, caller } = read;
     if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
     for (const table of [this.#offers, this.#rounds, this.#cursors]) table.evict(now);
-    // The name includes the whole range, because a cursor must lie in the one for which the caller's permission was checked.
+    // The name includes the whole range, because a cursor must lie in the one for which the caller's
+    // permission was checked.
     const queue = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
     const worker = `${queue} ${jobRequest.worker}`;
     const previousRound = this.#rounds.get(worker);
     if (previousRound !== undefined) previousRound.isOver = true;
-    // The worker has not claimed all jobs of its last round, for example because its request was retried. They lie before the cursor, so the cursor is reset.
+    // The worker has not claimed all jobs of its last round, for example because its request was retried.
+    // They lie before the cursor, so the cursor is reset.
     if (previousRound?.lastKey !== undefined && isReady(previousRound.lastKey, read, store))
       this.#cursors.delete(queue);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
@@ -163,7 +179,10 @@ export class JobOffers {
     return offer?.revision === modRevision && !offer.round.isOver;
   }
 
-  /** Records an offer. A job that is offered again keeps its expiry time. Otherwise a worker that polls and never claims could withhold it from the others. */
+  /**
+   * Records an offer. A job that is offered again keeps its expiry time. Otherwise a worker that polls and
+   * never claims could withhold it from the others.
+   */
   #offer({ key, modRevision }: KeyValue, round: OfferRound, now: number): void {
     const name = binaryString(key);
     const existing = this.#offers.get(name);

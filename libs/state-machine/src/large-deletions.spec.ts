@@ -86,7 +86,10 @@ describe("a deletion that writes its rows at once", () => {
 
 describe("a deletion of hundreds of keys", () => {
   const keys = Array.from({ length: 300 }, (_none, at) => `k${String(at).padStart(3, "0")}`);
-  /** Before the deletion, the same batch reads and changes some keys: near the beginning, near the end, or none. */
+  /**
+   * Before the deletion, the same batch reads and changes some keys: near the beginning, near the end, or
+   * none.
+   */
   const touched = [[], ["k002"], ["k290"], ["k002", "k150", "k299"]].map((names) => ({ names }));
 
   it.each(touched)("gives the same result after changes of $names", ({ names }) => {

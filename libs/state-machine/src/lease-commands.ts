@@ -19,7 +19,10 @@ export interface LeaseStore {
   readonly entry: CommittedEntry;
 }
 
-/** Grants a lease. The checks run in the same order as in etcd, so that a grant with two faults gets the same error. */
+/**
+ * Grants a lease. The checks run in the same order as in etcd, so that a grant with two faults gets the same
+ * error.
+ */
 export function grantLease(
   { session, leases, quotas, entry }: LeaseStore,
   request: LeaseGrantRequest,
@@ -48,7 +51,10 @@ export function revokeLease(store: LeaseStore, { id }: LeaseRevokeRequest): Comm
   return { ok: true, response: { kind: "lease-revoke", response: { revision } } };
 }
 
-/** Ends an expired lease. Does nothing if the entry is from another leader's term or means an earlier lease with the same id. */
+/**
+ * Ends an expired lease. Does nothing if the entry is from another leader's term or means an earlier lease
+ * with the same id.
+ */
 export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpireRequest): CommandOutcome {
   const record = store.leases.find(id);
   const expired = term === store.entry.term && record?.sequence === sequence;

@@ -4,7 +4,10 @@ import type { StateView } from "./columns";
 import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
-/** The name of a pseudo-column in continuous backups, which replaces the column `lease`. It has only the records of the leases that have changed. A lease that has ended has an empty value. */
+/**
+ * The name of a pseudo-column in continuous backups, which replaces the column `lease`. It has only the
+ * records of the leases that have changed. A lease that has ended has an empty value.
+ */
 export const CHANGED_LEASES = "changed-leases";
 
 export interface ChangedLeases {
@@ -17,8 +20,9 @@ export interface ChangedLeases {
 const RETAINED_CHANGES = 5000;
 
 /**
- * Remembers which leases the latest entries have changed. Leases have no history in the store, so without this a backup that is made
- * each second would have to read all of them. It is no part of the replicated state.
+ * Remembers which leases the latest entries have changed. Leases have no history in the store, so without
+ * this a backup that is made each second would have to read all of them. It is no part of the replicated
+ * state.
  */
 export class LeaseJournal {
   readonly #changes: { readonly id: LeaseId; readonly index: number }[] = [];
@@ -37,7 +41,10 @@ export class LeaseJournal {
     this.completeAfter = this.#changes.splice(0, this.#changes.length - RETAINED_CHANGES).at(-1)!.index;
   }
 
-  /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their changes are forgotten. */
+  /**
+   * Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their
+   * changes are forgotten.
+   */
   rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
     if (index < this.completeAfter) return undefined;
     const laterChanges = this.#changes.slice(
@@ -50,7 +57,10 @@ export class LeaseJournal {
   }
 }
 
-/** True if these rows of {@link CHANGED_LEASES} include a grant or the end of a lease, and not only checkpoints, which an idle cluster writes too. */
+/**
+ * True if these rows of {@link CHANGED_LEASES} include a grant or the end of a lease, and not only
+ * checkpoints, which an idle cluster writes too.
+ */
 export function grantsOrEndsLease({ keys, values }: ChangedLeases, afterIndex: number): boolean {
   return values.some(
     (value, index) => value.length === 0 || tryDecodeLeaseRow(keys[index]!, value)!.sequence > afterIndex,

@@ -14,8 +14,8 @@ import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
 /**
- * The leases during one apply batch: those in the store with the changes of the batch. A lease is read when a command names it, so
- * the number of leases doesn't slow down opening a store.
+ * The leases during one apply batch: those in the store with the changes of the batch. A lease is read when a
+ * command names it, so the number of leases doesn't slow down opening a store.
  *
  * Nothing is written before `flush`.
  */
@@ -69,7 +69,8 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   /**
    * Detaches all keys of a lease page by page, which is much faster than one by one.
    *
-   * @returns The attached keys as binary strings, ascending. The caller must delete each page before it takes the next, and then call `end`.
+   * @returns The attached keys as binary strings, ascending. The caller must delete each page before it takes
+   *   the next, and then call `end`.
    */
   *detachAllKeys(id: LeaseId): Generator<readonly string[], void, void> {
     const attachmentChanges = this.#attachments.get(id);
@@ -124,7 +125,11 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     }
   }
 
-  /** Puts the changes since the last call into `batch`, which must be written next. @returns By how many bytes the store grows; may be negative. */
+  /**
+   * Puts the changes since the last call into `batch`, which must be written next.
+   *
+   * @returns By how many bytes the store grows; may be negative.
+   */
   flush(batch: StateBatch): number {
     // Deletes come first, because a new lease with the same id may have some of the keys again.
     for (const [id, keys] of this.#endedAttachments) {
@@ -161,7 +166,9 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 }
 
-/** Adds the keys that the batch attached to the lease (true) and removes the detached ones (false). Ascending. */
+/**
+ * Adds the keys that the batch attached to the lease (true) and removes the detached ones (false). Ascending.
+ */
 function withAttachmentChanges(
   keys: readonly string[],
   attachmentChanges: ReadonlyMap<string, boolean> | undefined,

@@ -14,7 +14,10 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
-/** The number of keys up to which a lease counts as small, as most do. A small lease isn't worth an arena or a second scan. */
+/**
+ * The number of keys up to which a lease counts as small, as most do. A small lease isn't worth an arena or a
+ * second scan.
+ */
 const SMALL_LEASE_KEYS_MAX = 100;
 
 /** Keys of a lease that are read with one call. */

@@ -30,7 +30,8 @@ function contentsOf(state: StateFixture): string {
   expect(state.machine.condition.storedBytes).toBe(state.storedBytes());
   const rows = (["latest", "history", "lease"] as const).map((column) => state.rows(column));
   const meta = state.rows("meta").filter(([key]) => key !== Buffer.from("size").toString("hex"));
-  // Compaction deletes an event row with one of these formats only together with the version that refers to it.
+  // Compaction deletes an event row with one of these formats only together with the version that refers to
+  // it.
   const valueRows = state.rows("event").filter(([, row]) => /^0[34]/.test(row));
   return textOf([rows, meta, valueRows, state.events(0)]);
 }
@@ -115,7 +116,8 @@ const fullLogs = fc
     ...(log as Command[][]),
   ]);
 
-// Goal: memory limits change nothing that a client or another member can see. Method: a twin without limits applies the same log.
+// Goal: memory limits change nothing that a client or another member can see. Method: a twin without limits
+// applies the same log.
 describe("a member with little memory", () => {
   it("has the same rows, hashes and answers, also if it reads the responses much later", async () => {
     let [steps, unread] = [0, 0];

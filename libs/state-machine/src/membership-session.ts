@@ -49,7 +49,10 @@ export class MembershipSession {
     this.#hadCommand = true;
   }
 
-  /** Returns the encoded membership for the effect hash if the current entry has changed it. It lacks `jumpAbove`, the one field in which members may differ. */
+  /**
+   * Returns the encoded membership for the effect hash if the current entry has changed it. It lacks
+   * `jumpAbove`, the one field in which members may differ.
+   */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;

@@ -27,10 +27,16 @@ import type { StateBatch, StateView } from "./columns";
  *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
-/** The format that this build writes, and the newest that it reads. Existing rows of an older format are not converted. */
+/**
+ * The format that this build writes, and the newest that it reads. Existing rows of an older format are not
+ * converted.
+ */
 export const STATE_FORMAT = 4;
 
-/** The value of the row "format" while an entry is written in steps. It makes builds that can't undo the steps refuse the store. */
+/**
+ * The value of the row "format" while an entry is written in steps. It makes builds that can't undo the steps
+ * refuse the store.
+ */
 export const UNFINISHED_FORMAT = 1001;
 
 const FORMAT_KEY = utf8("format");

@@ -1,14 +1,19 @@
 import { isSingleKey, type RequestOp, type TxnRequest } from "@quorate/mvcc";
 import type { Command, CommittedEntry } from "./types";
 
-/** How many keys are prefetched together, unless one entry has more. A batch that ends early has loaded at most this many in vain. */
+/**
+ * How many keys are prefetched together, unless one entry has more. A batch that ends early has loaded at
+ * most this many in vain.
+ */
 const KEYS_MAX = 1000;
 
 /**
- * The keys that the next entries will look up one by one, so that they can be loaded together. These are the keys of puts and of
- * single-key deletes and compares, in both branches of transactions. A key may occur several times.
+ * The keys that the next entries will look up one by one, so that they can be loaded together. These are the
+ * keys of puts and of single-key deletes and compares, in both branches of transactions. A key may occur
+ * several times.
  *
- * @returns The keys of the entries from position `from` (included) to `to` (excluded), which is at least one entry.
+ * @returns The keys of the entries from position `from` (included) to `to` (excluded), which is at least one
+ *   entry.
  */
 export function collectPointKeys(
   entries: readonly CommittedEntry[],

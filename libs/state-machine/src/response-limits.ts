@@ -2,12 +2,15 @@
 export const RESPONSE_BYTES_MAX = 2 ** 31 - 1024;
 
 /**
- * The largest request size that a gateway can be set to, which also limits a key-value. etcd recommends at most 10 MiB. With twice
- * this limit, members would take longer than a client waits.
+ * The largest request size that a gateway can be set to, which also limits a key-value. etcd recommends at
+ * most 10 MiB. With twice this limit, members would take longer than a client waits.
  */
 export const REQUEST_BYTES_LIMIT = 16 * 1024 * 1024;
 
-/** The limits for the response of a write. They decide whether a command runs, so a change needs a new cluster version. */
+/**
+ * The limits for the response of a write. They decide whether a command runs, so a change needs a new cluster
+ * version.
+ */
 export const RESPONSE_LIMITS = {
   responseBytesMax: RESPONSE_BYTES_MAX,
   keyValueBytesMax: REQUEST_BYTES_LIMIT,

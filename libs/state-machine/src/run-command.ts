@@ -39,7 +39,10 @@ export interface CommandStore extends LeaseStore {
   /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
-  /** The response budget. It is set if a client waits for the response. Whether a command fails must not depend on it. */
+  /**
+   * The response budget. It is set if a client waits for the response. Whether a command fails must not
+   * depend on it.
+   */
   responseBudget: ResponseBudget | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }

@@ -307,7 +307,10 @@ function checkAttachments(real: StateFixture): void {
   same("rows of leases", real.rows("lease").length, leases.length + attached);
 }
 
-/** After compaction every version in `history` was superseded after the compact revision, and no event row is before it. */
+/**
+ * After compaction every version in `history` was superseded after the compact revision, and no event row is
+ * before it.
+ */
 function checkNothingUnreachableIsLeft(real: StateFixture): void {
   real.compactFully();
   checkStoredBytes(real);

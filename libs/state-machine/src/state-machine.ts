@@ -94,13 +94,18 @@ export interface StateMachineOptions {
   readonly clusterVersionMax?: number;
   /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
   readonly layout?: ValueLayout | undefined;
-  /** How many keys one "count" command counts for a quota. Tests lower it, because their prefixes are small. It must be equal on all members. */
+  /**
+   * How many keys one "count" command counts for a quota. Tests lower it, because their prefixes are small.
+   * It must be equal on all members.
+   */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly bulkDeleteAfterKeys?: number;
 }
 
-/** A read-only transaction may read so many bytes at once, even if the reads before it have spent the budget. */
+/**
+ * A read-only transaction may read so many bytes at once, even if the reads before it have spent the budget.
+ */
 const TXN_BYTES_MIN = 8 * 1024;
 
 const NOTHING_APPLIED = {
@@ -118,15 +123,18 @@ const NOTHING_APPLIED = {
 export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
-  /** Is called for keys that are counted or created: see `CountedViewOptions`. It must not influence the state. */
+  /**
+   * Is called for keys that are counted or created: see `CountedViewOptions`. It must not influence the
+   * state.
+   */
   readonly onKey?: (key: Uint8Array) => void;
 }
 
 /**
  * Applies committed commands to the store. Replicated state changes nowhere else.
  *
- * It is deterministic: the same entries give the same state, outcomes, events and effect hash on every member, however they are
- * batched. Everything that can fail is checked before the first change of a command.
+ * It is deterministic: the same entries give the same state, outcomes, events and effect hash on every
+ * member, however they are batched. Everything that can fail is checked before the first change of a command.
  */
 export class StateMachine {
   readonly #view: StateView;
@@ -152,7 +160,9 @@ export class StateMachine {
   #format: number | undefined;
   readonly #readableBytes = (): number => this.#storedBytes + this.#recorder.length;
 
-  /** @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version. */
+  /**
+   * @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version.
+   */
   constructor(options: StateMachineOptions, dependencies: StateMachineDependencies) {
     this.#view = dependencies.view;
     this.#bulkDeleteAfterKeys = options.bulkDeleteAfterKeys ?? 1000;
@@ -185,12 +195,18 @@ export class StateMachine {
     return this.#position;
   }
 
-  /** True if this was opened while another thread writes an entry in steps. It can then only read slices, as of before that entry. */
+  /**
+   * True if this was opened while another thread writes an entry in steps. It can then only read slices, as
+   * of before that entry.
+   */
   get isUnfinished(): boolean {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** The key-value cache. The owner sets its limit, and calls `reclaim` when no slice is in use. `apply` calls it too. */
+  /**
+   * The key-value cache. The owner sets its limit, and calls `reclaim` when no slice is in use. `apply` calls
+   * it too.
+   */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
@@ -200,7 +216,9 @@ export class StateMachine {
     return { view: this.#countedView, revision: this.#position.revision };
   }
 
-  /** True if this member has deleted no row that a read at `revision` needs, whatever the compact revision is. */
+  /**
+   * True if this member has deleted no row that a read at `revision` needs, whatever the compact revision is.
+   */
   hasRowsAt(revision: Revision): boolean {
     return this.#compaction.target <= revision;
   }
@@ -226,20 +244,23 @@ export class StateMachine {
     return condition;
   }
 
-  /** The quotas. They are loaded at the first use, because a state machine that only serves one range has no use for thousands of them. */
+  /**
+   * The quotas. They are loaded at the first use, because a state machine that only serves one range has no
+   * use for thousands of them.
+   */
   get #quotas(): Quotas {
     return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
   }
 
   /**
-   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current position are skipped
-   * with empty outcomes, so a replay after a restart does no harm.
+   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current
+   * position are skipped with empty outcomes, so a replay after a restart does no harm.
    *
-   * Events refer to the keys and large values of the requests, and hold copies of other values. The keys of many puts are looked up
-   * with one call.
+   * Events refer to the keys and large values of the requests, and hold copies of other values. The keys of
+   * many puts are looked up with one call.
    *
-   * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build. Then `batch` must not be
-   * written.
+   * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build.
+   *   Then `batch` must not be written.
    */
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
     const { awaitedIndexes, responseBytesMax = Infinity, steps } = options;
@@ -251,8 +272,8 @@ export class StateMachine {
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
-    // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
-    // An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
+    // The events of the running entry are those that steps have written, and those in the recorder from
+    // `eventsFrom` on. An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
     let eventsFrom = 0;
     const writeStep = (): void => {
@@ -360,7 +381,8 @@ export class StateMachine {
   }
 
   /**
-   * Serves a read from the store at the current position. The caller may keep the result, except that of a slice: its key-values lie in the cache, and are valid only until the next `apply` or `cache.reclaim`.
+   * Serves a read from the store at the current position. The caller may keep the result, except that of a
+   * slice: its key-values lie in the cache, and are valid only until the next `apply` or `cache.reclaim`.
    *
    * @param budget The read budget for slices and transactions, which reduce it. Default: unlimited.
    */
@@ -382,7 +404,8 @@ export class StateMachine {
       case "txn":
         return this.#readTxn(command.request, budget);
       case "leases": {
-        // Leases are listed in the order of their grants. etcd lists them by expiry, which only a leader knows here.
+        // Leases are listed in the order of their grants. etcd lists them by expiry, which only a leader
+        // knows here.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
         return { ok: true, kind: "leases", response: { revision: this.#position.revision, ids } };
       }
@@ -460,8 +483,8 @@ export class StateMachine {
   }
 
   /**
-   * Begins a hash over all key-values that are readable at `revision`. Unlike HashKV it doesn't depend on the compact revision. It
-   * covers exactly the rows that a read at `revision` needs.
+   * Begins a hash over all key-values that are readable at `revision`. Unlike HashKV it doesn't depend on the
+   * compact revision. It covers exactly the rows that a read at `revision` needs.
    */
   hashState(revision: Revision): KeyValueHashStart {
     const position = this.#position;
@@ -482,11 +505,12 @@ export class StateMachine {
   }
 
   /**
-   * Does one step of the physical compaction. `batch` gets the deletions and the progress, so that the compaction continues after a
-   * restart. Each member does this at its own pace, and reads don't show it.
+   * Does one step of the physical compaction. `batch` gets the deletions and the progress, so that the
+   * compaction continues after a restart. Each member does this at its own pace, and reads don't show it.
    *
    * @param budget 1 or more; see `compactEvents`.
-   * @param compactRevision An earlier one keeps the history after it, unless an earlier step has begun to delete that.
+   * @param compactRevision An earlier one keeps the history after it, unless an earlier step has begun to
+   *   delete that.
    * @returns True if more steps are needed.
    */
   compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {
@@ -597,7 +621,10 @@ export class StateMachine {
   }
 }
 
-/** A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and leaves nothing unread. */
+/**
+ * A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and
+ * leaves nothing unread.
+ */
 function isBatchFull(
   session: WriteSession,
   responseBudget: ResponseBudget,
@@ -609,7 +636,10 @@ function isBatchFull(
   return responseBudget.requestedBytes > responseBudget.bytesMax / 2;
 }
 
-/** Reads a slice while an entry is half written in steps. The steps have written rows of later revisions, so even the revision `applied` is read as a past one. */
+/**
+ * Reads a slice while an entry is half written in steps. The steps have written rows of later revisions, so
+ * even the revision `applied` is read as a past one.
+ */
 function sliceBeforeSteps(
   view: ReadView,
   request: RangeRequest,

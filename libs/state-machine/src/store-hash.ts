@@ -3,8 +3,8 @@ import { rowWork, type IncrementalHash, type RowIterator } from "@quorate/mvcc";
 import { HASHED_COLUMNS, type StateView } from "./columns";
 
 /**
- * CRC-32C over every row of the current store, for tests. Like etcd's Hash it covers local data such as compaction progress, so
- * members of one cluster may have different hashes.
+ * CRC-32C over every row of the current store, for tests. Like etcd's Hash it covers local data such as
+ * compaction progress, so members of one cluster may have different hashes.
  */
 export class StoreHash implements IncrementalHash {
   /** All iterators are opened at once, so that later writes don't show in only some of the columns. */

@@ -52,7 +52,10 @@ export type CommandOfKind =
   /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
 
-/** "no-space": the quota is used up. "corrupt": the data of a member is corrupt, or its state differs from the others. */
+/**
+ * "no-space": the quota is used up. "corrupt": the data of a member is corrupt, or its state differs from the
+ * others.
+ */
 export type AlarmType = "no-space" | "corrupt";
 
 /** A problem of a member, or of the whole cluster. */
@@ -80,7 +83,10 @@ export interface LeaseRevokeRequest {
   readonly id: LeaseId;
 }
 
-/** A leader has found that a lease has expired. The request has no effect if it is logged in another term, or if the id belongs to a new lease. */
+/**
+ * A leader has found that a lease has expired. The request has no effect if it is logged in another term, or
+ * if the id belongs to a new lease.
+ */
 export interface LeaseExpireRequest {
   readonly id: LeaseId;
   /** Index of the entry that granted the expired lease. */
@@ -89,7 +95,10 @@ export interface LeaseExpireRequest {
   readonly term: number;
 }
 
-/** The remaining TTLs of some leases by the leader's clock. Like an expiry, it has no effect in an entry of another term. */
+/**
+ * The remaining TTLs of some leases by the leader's clock. Like an expiry, it has no effect in an entry of
+ * another term.
+ */
 export interface LeaseCheckpointRequest {
   readonly term: number;
   readonly checkpoints: readonly LeaseCheckpoint[];
@@ -184,8 +193,8 @@ export interface ResponseTooLargeError {
 }
 
 /**
- * Alarm "no-space" refuses commands that may add data. Alarm "corrupt" refuses all changes, unless a majority of healthy members is
- * left besides those that it names.
+ * Alarm "no-space" refuses commands that may add data. Alarm "corrupt" refuses all changes, unless a majority
+ * of healthy members is left besides those that it names.
  */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
@@ -196,26 +205,44 @@ export type CommandOutcome =
 export interface ApplyOptions {
   /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
-  /** The indexes of the entries for whose responses a client waits. The outcomes of other entries have no key-values. Default: all entries. */
+  /**
+   * The indexes of the entries for whose responses a client waits. The outcomes of other entries have no
+   * key-values. Default: all entries.
+   */
   readonly awaitedIndexes?: ReadonlySet<number>;
-  /** The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no limit. */
+  /**
+   * The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no
+   * limit.
+   */
   readonly responseBytesMax?: number | undefined;
-  /** The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's response budget. */
+  /**
+   * The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's
+   * response budget.
+   */
   readonly unsentResponseBytes?: number | undefined;
-  /** Lets the changes of a large entry be written in steps. Members may differ, because steps change no effect. */
+  /**
+   * Lets the changes of a large entry be written in steps. Members may differ, because steps change no
+   * effect.
+   */
   readonly steps?: ApplySteps | undefined;
 }
 
 export interface ApplySteps {
   /** The memory for the changes of one step. */
   readonly bytesMax: number;
-  /** Writes the batch, and empties it. If `apply` throws afterwards, the caller must undo the steps: see `undoLastStep`. */
+  /**
+   * Writes the batch, and empties it. If `apply` throws afterwards, the caller must undo the steps: see
+   * `undoLastStep`.
+   */
   readonly write: () => void;
 }
 
 /** The work that a command has caused in the store. */
 export interface CommandCost {
-  /** The bytes that the command has read, written or requested for its response, plus a fixed amount for each row. */
+  /**
+   * The bytes that the command has read, written or requested for its response, plus a fixed amount for each
+   * row.
+   */
   readonly bytes: number;
   readonly keptValues: readonly RewrittenValue[];
 }
@@ -227,7 +254,9 @@ export interface ApplyResult {
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
   /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
   readonly hasSteps: boolean;
-  /** All changes of the batch, ordered by (main, sub). Those of a bulk deletion are decoded at each access. */
+  /**
+   * All changes of the batch, ordered by (main, sub). Those of a bulk deletion are decoded at each access.
+   */
   readonly events: readonly Event[];
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
@@ -256,8 +285,8 @@ export interface AppliedPosition {
 /** The status of the store: its size, alarms, authentication and quota work. */
 export interface StoreCondition {
   /**
-   * Bytes of all keys and values, which the quota limits. Members differ, because each cuts event rows and compacts physically in
-   * its own way.
+   * Bytes of all keys and values, which the quota limits. Members differ, because each cuts event rows and
+   * compacts physically in its own way.
    */
   readonly storedBytes: number;
   /** The active alarms by type and member. Equal on every member at the same index. */
@@ -266,9 +295,15 @@ export interface StoreCondition {
   readonly isAuthEnabled: boolean;
   /** A number that grows with every change of the auth state: see `authVersionOf`. */
   readonly authVersion: number;
-  /** Set while the keys of a prefix with a quota are not all counted. The leader must propose "count" commands. */
+  /**
+   * Set while the keys of a prefix with a quota are not all counted. The leader must propose "count"
+   * commands.
+   */
   readonly isCountingQuotas?: true;
-  /** Set while a prefix is close to its history limit: a compaction up to this revision frees enough of its history. */
+  /**
+   * Set while a prefix is close to its history limit: a compaction up to this revision frees enough of its
+   * history.
+   */
   readonly reliefRevision?: Revision;
 }
 
@@ -317,7 +352,10 @@ export type ReadOutcome =
       readonly response: RangeResponse;
       readonly next?: Uint8Array;
     }
-  /** A range that is not in key order and needs several steps. The caller must read it to the end and close it. */
+  /**
+   * A range that is not in key order and needs several steps. The caller must read it to the end and close
+   * it.
+   */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
   /** The same for a transaction whose ranges exceed the budget. */
   | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }

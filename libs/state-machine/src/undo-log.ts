@@ -1,16 +1,18 @@
 /**
  * Lets an entry be written in several steps, and still take effect as a whole or not at all.
  *
- * Usually one batch of the store holds all changes of an entry together with the applied index, so a crash can't leave half an entry. But
- * an entry of a few bytes can delete a million keys, and its changes may not fit into memory. They must be written in steps.
+ * Usually one batch of the store holds all changes of an entry together with the applied index, so a crash
+ * can't leave half an entry. But an entry of a few bytes can delete a million keys, and its changes may not
+ * fit into memory. They must be written in steps.
  *
- * Each step therefore includes an *undo row* in the column `meta`, with the former value of every row that the step changes. The last batch
- * stores the applied position and deletes the undo rows. After a crash before that batch, the steps are undone, the last one first, and the
- * entry is applied again from its beginning. The first step also sets the store's format to `UNFINISHED_FORMAT`, so that a build that can't
+ * Each step therefore includes an *undo row* in the column `meta`, with the former value of every row that
+ * the step changes. The last batch stores the applied position and deletes the undo rows. After a crash
+ * before that batch, the steps are undone, the last one first, and the entry is applied again from its
+ * beginning. The first step also sets the store's format to `UNFINISHED_FORMAT`, so that a build that can't
  * undo steps refuses the store.
  *
- * The alternative is to continue the entry after a crash where it stopped. Then other code would have to know positions inside an entry.
- * After the undo, the state is that between two entries, as after any other crash.
+ * The alternative is to continue the entry after a crash where it stopped. Then other code would have to know
+ * positions inside an entry. After the undo, the state is that between two entries, as after any other crash.
  *
  * An undo row:
  *
@@ -31,7 +33,9 @@ const COLUMNS: readonly StateColumn[] = ["meta", "lease", "latest", "history", "
 const APPEND_ONLY_COLUMNS: ReadonlySet<StateColumn> = new Set(["history", "event"]);
 const LOOKUPS_MAX = 1000;
 
-/** A write batch that records which rows it changes, so that it can be written as a step that can be undone. */
+/**
+ * A write batch that records which rows it changes, so that it can be written as a step that can be undone.
+ */
 export class UndoLog implements StateBatch {
   /** The keys since the last step, each with its length. */
   readonly #keys = new Map<StateColumn, ByteWriter>();
@@ -52,7 +56,10 @@ export class UndoLog implements StateBatch {
     this.batch.del(column, key);
   }
 
-  /** Adds the undo row to the batch, which must be written next. The first step also marks the store as unfinished. */
+  /**
+   * Adds the undo row to the batch, which must be written next. The first step also marks the store as
+   * unfinished.
+   */
   endStep(): void {
     if (this.#steps === 0) storeFormat(this, UNFINISHED_FORMAT);
     const row = new ByteWriter();
@@ -69,7 +76,10 @@ export class UndoLog implements StateBatch {
     this.#steps += 1;
   }
 
-  /** Deletes the undo rows with the last batch. The caller must store the format in that batch, if there were steps. */
+  /**
+   * Deletes the undo rows with the last batch. The caller must store the format in that batch, if there were
+   * steps.
+   */
   finish(): void {
     for (let step = 0; step < this.#steps; step += 1) this.batch.del("meta", undoKey(step));
   }
@@ -98,7 +108,10 @@ export function isUnfinished(view: StateView): boolean {
   return loadFormat(view, Infinity) === UNFINISHED_FORMAT;
 }
 
-/** Fills `batch` with the changes that undo the last step of an unfinished store. Undoing the first step also restores the store's format. */
+/**
+ * Fills `batch` with the changes that undo the last step of an unfinished store. Undoing the first step also
+ * restores the store's format.
+ */
 export function undoLastStep(view: StateView, batch: StateBatch): void {
   using rows = view.scan("meta", UNDO_PREFIX, UNDO_PREFIX_END, { reverse: true, expect: 1 });
   const row = rows.next();

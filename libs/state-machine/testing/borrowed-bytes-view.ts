@@ -4,7 +4,9 @@ import type { StateColumn, StateView } from "../src/columns";
 
 const POISON = 0xee;
 
-/** A view that overwrites returned bytes at the next call, as the contract allows. It counts open iterators. */
+/**
+ * A view that overwrites returned bytes at the next call, as the contract allows. It counts open iterators.
+ */
 export class BorrowedBytesView implements StateView {
   readonly #view: StateView;
   #borrowedRows: (Uint8Array | undefined)[] = [];

@@ -16,8 +16,8 @@ import type {
 const EVERYTHING = rangeRequest(Uint8Array.of(0), Uint8Array.of(0));
 
 /**
- * A simple model of the state machine. Leases are a list, and the keys of a lease are found by checking every key. Ending a lease
- * is a transaction of deletes.
+ * A simple model of the state machine. Leases are a list, and the keys of a lease are found by checking every
+ * key. Ending a lease is a transaction of deletes.
  */
 export class NaiveState {
   readonly #store = new NaiveStore();

@@ -3,7 +3,10 @@ import { AcknowledgedIndex } from "./acknowledged-index";
 
 type Fields = Partial<Record<keyof NodeStatus, unknown>>;
 
-/** The members that answer, by id. Unless changed, member 1 leads term 5, and all have applied their 10 entries. */
+/**
+ * The members that answer, by id. Unless changed, member 1 leads term 5, and all have applied their 10
+ * entries.
+ */
 function survey(responding: Readonly<Record<number, Fields>>, voters = 3): NodeStatus[] {
   const members = [1, 2, 3, 4].map((id) => ({ id: BigInt(id), role: id <= voters ? "voter" : "learner" }));
   const usual = {

@@ -1,15 +1,20 @@
 /**
- * Finds a log index that a state must reach to hold every write that was acknowledged before the members were asked.
+ * Finds a log index that a state must reach to hold every write that was acknowledged before the members were
+ * asked.
  *
- * The members that answer may lag, replay their logs, or be cut off with a deposed leader. But every acknowledged write is in the logs of a
- * quorum. So if the answering voters meet every quorum, the most up-to-date of their logs has all such writes. A read index would prove the
- * same, but needs a leader, and an agent may not send reads.
+ * The members that answer may lag, replay their logs, or be cut off with a deposed leader. But every
+ * acknowledged write is in the logs of a quorum. So if the answering voters meet every quorum, the most
+ * up-to-date of their logs has all such writes. A read index would prove the same, but needs a leader, and an
+ * agent may not send reads.
  */
 import { couldBeQuorum, hasVote, intersectsEveryQuorum, type VoterSets } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
-  /** The end of the leader's log when it was first seen in its term. The entries of all earlier terms lie before. */
+  /**
+   * The end of the leader's log when it was first seen in its term. The entries of all earlier terms lie
+   * before.
+   */
   #termStart: { readonly leadership: string; readonly index: number } | undefined;
 
   /**
@@ -31,7 +36,8 @@ export class AcknowledgedIndex {
     const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
     if (!servesAlone && !intersectsEveryQuorum(voters, hasResponded)) return undefined;
     if (leader === undefined) return intact.toSorted(compareByLogEnd).at(-1)!.lastIndex;
-    // A busy leader never has its whole log applied. But it acknowledges a write of its own term only after it has applied it.
+    // A busy leader never has its whole log applied. But it acknowledges a write of its own term only after
+    // it has applied it.
     const leadership = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
     if (this.#termStart?.leadership !== leadership || leader.lastIndex < this.#termStart.index)
       this.#termStart = { leadership, index: leader.lastIndex };

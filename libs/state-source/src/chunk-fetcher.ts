@@ -19,7 +19,10 @@ export interface ChunkFetcherOptions {
   readonly retryAfterMs: number;
   /** The sender counts as unresponsive after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
-  /** If set, the sender must be there from the start, and must give its first response within this many milliseconds. */
+  /**
+   * If set, the sender must be there from the start, and must give its first response within this many
+   * milliseconds.
+   */
   readonly firstResponseTimeoutMs?: number;
 }
 
@@ -28,7 +31,10 @@ export interface FetchedChunk extends SnapshotChunk {
   readonly encoded: Uint8Array;
 }
 
-/** "gone": the sender has no such view. "silent": it doesn't answer. "malformed": this build can't read its response. */
+/**
+ * "gone": the sender has no such view. "silent": it doesn't answer. "malformed": this build can't read its
+ * response.
+ */
 export type ChunkOutcome = FetchedChunk | "gone" | "silent" | "malformed";
 
 interface PendingChunk {
@@ -51,9 +57,9 @@ interface InFlightPart extends PartRange {
 const RETRY_ROUND_TRIPS = 3;
 
 /**
- * Fetches the chunks of a snapshot or a backup over a link of any speed. It asks for parts of chunks, as many bytes at once as
- * {@link LinkWindow} allows. On a fast link a part is a whole chunk. It repeats only the parts that are lost, and fails only if nothing
- * arrives at all.
+ * Fetches the chunks of a snapshot or a backup over a link of any speed. It asks for parts of chunks, as many
+ * bytes at once as {@link LinkWindow} allows. On a fast link a part is a whole chunk. It repeats only the
+ * parts that are lost, and fails only if nothing arrives at all.
  */
 export class ChunkFetcher {
   readonly #window = new LinkWindow();
@@ -134,7 +140,8 @@ export class ChunkFetcher {
     if (now - this.#progressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
       return this.giveUp();
     const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#roundTripMs;
-    // While nothing arrives, the requests may only be stuck. Repeating all of them would flood the link when it works again.
+    // While nothing arrives, the requests may only be stuck. Repeating all of them would flood the link when
+    // it works again.
     const [oldest] = this.#inFlightParts;
     if (!isOverdue || (part !== oldest && this.#progressAt <= part.requestedAt))
       return this.#checkLater(part);
@@ -182,7 +189,10 @@ export class ChunkFetcher {
     this.#settle(chunk, { ...decoded, encoded });
   }
 
-  /** Records that this is the last chunk, and drops the requests for later ones. Those get no response, and would fill the window. */
+  /**
+   * Records that this is the last chunk, and drops the requests for later ones. Those get no response, and
+   * would fill the window.
+   */
   #markLast({ sequence }: PendingChunk): void {
     this.#lastSequence = sequence;
     for (const chunk of this.#pendingChunks) if (chunk.sequence > sequence) this.#drop(chunk);

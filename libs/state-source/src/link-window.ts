@@ -1,12 +1,14 @@
 /**
  * Decides how many bytes of a transfer may be in flight.
  *
- * Nobody knows the bandwidth of a link. A window that fills a fast link puts seconds of data into the queue of a slow one, and heartbeats,
- * writes and the brokers' pings then wait behind them. TCP doesn't help, because it only slows down when a queue overflows, and our
- * messages share connections. A limit in bytes per second would have to be set by hand for each link.
+ * Nobody knows the bandwidth of a link. A window that fills a fast link puts seconds of data into the queue
+ * of a slow one, and heartbeats, writes and the brokers' pings then wait behind them. TCP doesn't help,
+ * because it only slows down when a queue overflows, and our messages share connections. A limit in bytes per
+ * second would have to be set by hand for each link.
  *
- * So the window follows the delay, as in FAST TCP and LEDBAT (RFC 6817). The shortest round trip is that of an empty queue. The window
- * grows while a round trip takes less than `TARGET_QUEUE_DELAY_MS` longer than that, and shrinks while it takes more.
+ * So the window follows the delay, as in FAST TCP and LEDBAT (RFC 6817). The shortest round trip is that of
+ * an empty queue. The window grows while a round trip takes less than `TARGET_QUEUE_DELAY_MS` longer than
+ * that, and shrinks while it takes more.
  */
 
 /** The delay that a transfer may add to other messages. It is far below an election timeout. */

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
 
 /**
- * Hashes the events of one revision. A member keeps them as long as it can continue a backup that ends there. The hash is the same on all
- * members, however each has divided its events into rows.
+ * Hashes the events of one revision. A member keeps them as long as it can continue a backup that ends there.
+ * The hash is the same on all members, however each has divided its events into rows.
  */
 export class RevisionDigest {
   readonly #hash = createHash("sha256");

@@ -30,11 +30,17 @@ export interface StateChunksOptions {
 
 /** Shorter pauses would cost more than they help. */
 const PAUSE_MS_MIN = 5;
-/** The first response may take this many times longer, because the member must create a view of its state and may be busy. */
+/**
+ * The first response may take this many times longer, because the member must create a view of its state and
+ * may be busy.
+ */
 const OPEN_TIMEOUT_FACTOR = 3;
 /** A member closes a view that isn't read for 30 s. This interval in milliseconds keeps it open. */
 const KEEPALIVE_MS = 10_000;
-/** After this many intervals without a chunk the member may close the view, because an open view keeps old data on its disk. */
+/**
+ * After this many intervals without a chunk the member may close the view, because an open view keeps old
+ * data on its disk.
+ */
 const KEEPALIVES_MAX = 60;
 /** The sequence number for keepalives. No chunk has it, so the response is short. */
 const NO_SEQUENCE = 2 ** 31 - 1;
@@ -47,8 +53,8 @@ export interface StateChunk {
 }
 
 /**
- * Reads the state of one member at one applied index, chunk by chunk. Requests chunks only as fast as they are used. Must be closed,
- * because the member keeps its view until then.
+ * Reads the state of one member at one applied index, chunk by chunk. Requests chunks only as fast as they
+ * are used. Must be closed, because the member keeps its view until then.
  */
 export class StateChunks implements Disposable {
   readonly #fetcher: ChunkFetcher;
@@ -79,7 +85,10 @@ export class StateChunks implements Disposable {
     );
   }
 
-  /** Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it doesn't answer. */
+  /**
+   * Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it
+   * doesn't answer.
+   */
   async open(): Promise<"open" | "busy" | "silent"> {
     this.#first = this.#fetchChunk(0);
     const response = await this.#first;

@@ -32,8 +32,8 @@ export class StatePosition {
 }
 
 /**
- * Hashes all that can change without a new revision: users, roles, leases, alarms, members and the compact revision. A full and an
- * incremental backup of one state have the same digest.
+ * Hashes all that can change without a new revision: users, roles, leases, alarms, members and the compact
+ * revision. A full and an incremental backup of one state have the same digest.
  *
  * @param chunks Encoded rows. Reading ends before the keys, because the columns that count come first.
  */
@@ -49,7 +49,9 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
   return hash.digest("hex");
 }
 
-/** Summarizes the changes in a segment of a continuous backup other than those of keys: metadata and leases. */
+/**
+ * Summarizes the changes in a segment of a continuous backup other than those of keys: metadata and leases.
+ */
 export class MetadataChanges {
   readonly #meta = createHash("sha256");
   readonly #changedLeases: ColumnRows[] = [];

@@ -81,8 +81,8 @@ export class StateSource {
   }
 
   /**
-   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among them the one that is furthest
-   * ahead.
+   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among them the
+   * one that is furthest ahead.
    *
    * @param members From a recent {@link survey}.
    * @param appliedIndex Members that have not applied this entry come last.
@@ -136,7 +136,10 @@ export class StateSource {
     });
   }
 
-  /** Asks all members who the leader is, and returns those that answer, with their lineages. Asks again until at least one does. */
+  /**
+   * Asks all members who the leader is, and returns those that answer, with their lineages. Asks again until
+   * at least one does.
+   */
   async #discoverMembers(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
     const { transport, subjects, clock } = this.dependencies;
     const lineagesByMember = new Map<MemberId, LeaderNotice["lineage"]>();

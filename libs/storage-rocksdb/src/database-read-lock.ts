@@ -16,8 +16,9 @@ export interface SharedDatabase {
 }
 
 /**
- * Lets one other thread read a database. Native code crashes if a database is closed during a read. So `close` waits for the
- * reader, and the reader checks before each read that the database is open. The threads use shared memory for this.
+ * Lets one other thread read a database. Native code crashes if a database is closed during a read. So
+ * `close` waits for the reader, and the reader checks before each read that the database is open. The threads
+ * use shared memory for this.
  */
 export class DatabaseReadLock {
   readonly #cells: Int32Array<SharedArrayBuffer>;
@@ -40,7 +41,8 @@ export class DatabaseReadLock {
   }
 
   /**
-   * Must be called before the database is closed, from any thread. Waits for the reader, however long its read takes. Idempotent.
+   * Must be called before the database is closed, from any thread. Waits for the reader, however long its
+   * read takes. Idempotent.
    *
    * @param waitMsMax Only for the thread that calls `readerEnded`, because it can't do that while it waits.
    */

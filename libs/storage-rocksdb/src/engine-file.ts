@@ -1,6 +1,7 @@
-// RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which
-// is compiled from the same sources. The archives, Debian packages and images of a release have only that engine, for all processors.
-// Elsewhere the first process that needs it compiles it.
+// RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors
+// get the portable engine, which is compiled from the same sources. The archives, Debian packages and images
+// of a release have only that engine, for all processors. Elsewhere the first process that needs it compiles
+// it.
 /* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -55,7 +56,10 @@ function prebuiltEnginePath(): string {
   return join(fetchBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
-/** Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy, because its service may run as another user, without a cache. */
+/**
+ * Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy,
+ * because its service may run as another user, without a cache.
+ */
 function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
   if (!PROGRAM_DIRECTORY.includes("/node_modules/")) return file;

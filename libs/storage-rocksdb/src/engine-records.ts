@@ -1,4 +1,5 @@
-// Reads the first fields of the records in RocksDB's manifests (its db/version_edit.cc) and write-ahead logs (db/write_batch.cc).
+// Reads the first fields of the records in RocksDB's manifests (its db/version_edit.cc) and write-ahead logs
+// (db/write_batch.cc).
 import { parseRecords } from "./wal-check";
 
 export interface Manifest {
@@ -88,7 +89,8 @@ export function parseManifest(file: Buffer): Manifest | undefined {
 const SEQUENCE_BYTES = 8;
 
 /**
- * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for a log without writes.
+ * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for a log
+ * without writes.
  *
  * @returns `undefined` if the file is corrupt.
  */

@@ -5,14 +5,17 @@ import { toEngineLoadError } from "./native-errors";
 let loaded: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
 
-/** Counts this thread's calls of the engine in `cell`. Another thread can tell from it that a long job goes on. */
+/**
+ * Counts this thread's calls of the engine in `cell`. Another thread can tell from it that a long job goes
+ * on.
+ */
 export function countEngineCalls(cell: Int32Array): void {
   callCounter = cell;
 }
 
 /**
- * Returns RocksDB's binding. It is loaded at its first use, so commands without a database also run where the system's libraries are
- * too old for it.
+ * Returns RocksDB's binding. It is loaded at its first use, so commands without a database also run where the
+ * system's libraries are too old for it.
  *
  * @throws {StorageOpenError} It can't be loaded.
  */

@@ -6,7 +6,10 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/** The name of a marker file that exists during a flush that saves rows. Columns are flushed one by one, so after a crash some would have rows that others lack. */
+/**
+ * The name of a marker file that exists during a flush that saves rows. Columns are flushed one by one, so
+ * after a crash some would have rows that others lack.
+ */
 const RESCUE_FILE = "RESCUING";
 const RESCUE_MS_MAX = 120_000;
 const RESCUE_POLL_MS = 10;
@@ -14,12 +17,18 @@ const RESCUE_POLL_MS = 10;
 export interface GuardedDatabase {
   /** The number of the oldest write-ahead log that has unflushed rows. */
   readonly oldestNeededWal: () => number;
-  /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through `guardWrite`. */
+  /**
+   * Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through
+   * `guardWrite`.
+   */
   readonly startFlush: () => void;
   readonly warn: (text: string) => void;
 }
 
-/** Protects an open database from other programs that delete its files. It saves the rows if it can, and throws if it can't. */
+/**
+ * Protects an open database from other programs that delete its files. It saves the rows if it can, and
+ * throws if it can't.
+ */
 export class FileGuard {
   readonly #wals: WalGuard;
   readonly #neededFiles: NeededFiles;
@@ -81,7 +90,9 @@ export class FileGuard {
       );
   }
 
-  /** Saves the rows of lost write-ahead logs. It blocks the thread, so that nothing is acknowledged meanwhile. */
+  /**
+   * Saves the rows of lost write-ahead logs. It blocks the thread, so that nothing is acknowledged meanwhile.
+   */
   #rescue(): void {
     if (this.#isRescuing || !this.#wals.needsFlush) return;
     const deadline = performance.now() + RESCUE_MS_MAX;
@@ -90,7 +101,8 @@ export class FileGuard {
     const problem = `another program truncated or deleted a write-ahead log in ${this.directory}`;
     const markerPath = join(this.directory, RESCUE_FILE);
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
-    // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy another log meanwhile.
+    // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy
+    // another log meanwhile.
     for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
       if (performance.now() > deadline)
         throw new Error(`${problem}, and its data could not be saved in time`);
@@ -107,7 +119,9 @@ export class FileGuard {
   }
 }
 
-/** Waits out a lack of descriptors or disk space, because giving up loses the rows that are only in memory. */
+/**
+ * Waits out a lack of descriptors or disk space, because giving up loses the rows that are only in memory.
+ */
 function retryUntil(deadline: number, step: () => void): void {
   for (;;) {
     try {

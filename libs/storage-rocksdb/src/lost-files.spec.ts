@@ -62,7 +62,10 @@ describe("a database whose files another program changes", () => {
     }
   }
 
-  /** Returns a copy that looks like the database after a kill. It is taken anew if a background job of RocksDB has interfered. */
+  /**
+   * Returns a copy that looks like the database after a kill. It is taken anew if a background job of RocksDB
+   * has interfered.
+   */
   function crash(): string {
     const listing = (): string =>
       files(/./)

@@ -28,8 +28,8 @@ export interface NativeDatabaseOptions {
 }
 
 /**
- * Open databases. The binding closes a database when its object is garbage collected, even if it is still in use. This set keeps
- * each object until it is closed.
+ * Open databases. The binding closes a database when its object is garbage collected, even if it is still in
+ * use. This set keeps each object until it is closed.
  */
 const openDatabases = new Set<NativeDatabase>();
 
@@ -37,8 +37,8 @@ const FILE_CHECK_MS = 1000;
 let warn: (text: string) => void = () => undefined;
 
 /**
- * Checks the files of this thread's databases regularly. Without it, only writes, opening and closing check them. A loss that can't be
- * repaired is an uncaught `StorageWriteError`, which ends the thread.
+ * Checks the files of this thread's databases regularly. Without it, only writes, opening and closing check
+ * them. A loss that can't be repaired is an uncaught `StorageWriteError`, which ends the thread.
  *
  * @param listener Is called when another program has changed a file.
  */
@@ -61,16 +61,22 @@ const CACHED_SCAN_ROWS_MAX = 1_000;
 const CHUNK_BYTES_MAX = 512 * 1024;
 
 /**
- * For each table that a long scan has open. RocksDB's own read-ahead is three times slower on a cold disk, and more gains nothing. A scan
- * that seeks may need only one row of each read.
+ * For each table that a long scan has open. RocksDB's own read-ahead is three times slower on a cold disk,
+ * and more gains nothing. A scan that seeks may need only one row of each read.
  */
 const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
 
-/** The key under which padding is written to force a flush. Any key will do, because each batch of padding restores its row. */
+/**
+ * The key under which padding is written to force a flush. Any key will do, because each batch of padding
+ * restores its row.
+ */
 const PADDING_KEY = Uint8Array.of(0);
 /** A column's memtable budget is divided into this many chunks of padding. */
 const PADDING_CHUNKS_PER_BUDGET = 64;
-/** How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each takes a quarter of the budget, and a little more. */
+/**
+ * How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each takes
+ * a quarter of the budget, and a little more.
+ */
 const PADDING_CHUNKS_PER_FLUSH = 40;
 /** The smallest chunk of padding. RocksDB makes no memtable smaller than 64 KiB. */
 const PADDING_CHUNK_BYTES_MIN = 4096;
@@ -79,8 +85,8 @@ const PADDING_CHUNK_BYTES_MIN = 4096;
 export type NativeBatch = binding.BatchHandle;
 
 /**
- * A RocksDB database with the checks that its binding lacks: calls after `close` and columns of other databases throw instead of
- * reaching native code, and errors are typed.
+ * A RocksDB database with the checks that its binding lacks: calls after `close` and columns of other
+ * databases throw instead of reaching native code, and errors are typed.
  *
  * All calls except open, close and an iterator's `load` run on the calling thread.
  */
@@ -98,7 +104,10 @@ export class NativeDatabase {
   #writeFailure: unknown;
   #closed: Promise<void> | undefined;
   #readLock: DatabaseReadLock | undefined;
-  /** Protects the database's files from other programs. Only the thread that opened the database has a guard, and may write. */
+  /**
+   * Protects the database's files from other programs. Only the thread that opened the database has a guard,
+   * and may write.
+   */
   #guard: FileGuard | undefined;
 
   private constructor(
@@ -137,7 +146,8 @@ export class NativeDatabase {
             ...UNUSED_COLUMN,
             createIfMissing,
             parallelism,
-            walCompression: false, // it costs more time than it saves, and `checkWal` couldn't read the records
+            // It costs more time than it saves, and `checkWal` couldn't read the records.
+            walCompression: false,
             columns: { default: UNUSED_COLUMN, ...options.columns },
           },
           (error, handles) => (error ? reject(error) : resolve(handles)),
@@ -158,7 +168,10 @@ export class NativeDatabase {
     }
   }
 
-  /** Uses a database that another thread has open. Only that thread may close it, after this object is no longer used. */
+  /**
+   * Uses a database that another thread has open. Only that thread may close it, after this object is no
+   * longer used.
+   */
   static attach(handle: bigint): NativeDatabase {
     const database = engine().db_init(handle);
     const columns = engine().db_open(database, {}, () => undefined);
@@ -329,7 +342,10 @@ export class NativeDatabase {
     }
   }
 
-  /** Starts a flush of all columns. The binding has no call for a flush, so this fills the memtables with padding. No reader sees it, and the flush drops it. */
+  /**
+   * Starts a flush of all columns. The binding has no call for a flush, so this fills the memtables with
+   * padding. No reader sees it, and the flush drops it.
+   */
   #startFlush(columns: NativeDatabaseOptions["columns"]): void {
     for (const [column, { memtableMemoryBudget }] of Object.entries(columns)) {
       const padding = new Uint8Array(

@@ -111,7 +111,8 @@ function toCorruptionError(directory: string, cause: unknown): StorageError {
   );
 }
 
-// Errors of the binding are not always `instanceof Error` (in a worker or a test sandbox), so only their fields are used.
+// Errors of the binding are not always `instanceof Error` (in a worker or a test sandbox), so only their
+// fields are used.
 function errorCodeOf(cause: unknown): unknown {
   return (cause as { readonly code?: unknown } | null)?.code;
 }

@@ -27,8 +27,8 @@ const FIRST_CHUNK_ROWS = 16;
 const CHUNK_ROWS_MAX = 512;
 
 /**
- * Reads rows in chunks, because one native call per row would cost more than the row itself. The first chunk has the expected size,
- * or is small. Each later chunk is twice as large as the one before.
+ * Reads rows in chunks, because one native call per row would cost more than the row itself. The first chunk
+ * has the expected size, or is small. Each later chunk is twice as large as the one before.
  */
 export class NativeIterator implements KeyValueIterator {
   readonly #options: NativeIteratorOptions;
@@ -152,7 +152,9 @@ export class NativeIterator implements KeyValueIterator {
     return this.#chunk.length > 0;
   }
 
-  /** True if `target` is before the reader, or before the range, where the native seek would jump to the end. */
+  /**
+   * True if `target` is before the reader, or before the range, where the native seek would jump to the end.
+   */
   #isBehindPosition(target: Uint8Array): boolean {
     const { from, to, reverse } = this.#options;
     if (this.#lastKey !== undefined) return !this.#isBefore(this.#lastKey, target);

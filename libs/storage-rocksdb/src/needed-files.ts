@@ -5,12 +5,14 @@ import { hasErrorCode } from "@quorate/base";
 import { ManifestReader } from "./engine-records";
 import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal-check";
 
-// A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in RocksDB's source writes them.
+// A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in
+// RocksDB's source writes them.
 const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
 /**
- * The files that an open database needs to open again: `CURRENT`, the manifest that it names, and the tables that the manifest names.
- * RocksDB goes on through its descriptors when they are deleted. The binding can't list the tables, so this follows the manifest.
+ * The files that an open database needs to open again: `CURRENT`, the manifest that it names, and the tables
+ * that the manifest names. RocksDB goes on through its descriptors when they are deleted. The binding can't
+ * list the tables, so this follows the manifest.
  */
 export class NeededFiles {
   #manifestState = new ManifestReader();
@@ -24,7 +26,8 @@ export class NeededFiles {
   /** Returns the path of a needed file that is gone. */
   findMissing(): string | undefined {
     const suspects = this.#listMissing();
-    // RocksDB may have deleted a file after the manifest was read. It records that first, so a second check clears such a file.
+    // RocksDB may have deleted a file after the manifest was read. It records that first, so a second check
+    // clears such a file.
     return suspects.length === 0 ? undefined : this.#listMissing().find((path) => suspects.includes(path));
   }
 

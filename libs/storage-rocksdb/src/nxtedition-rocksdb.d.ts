@@ -1,9 +1,10 @@
 /**
- * The part of the native binding that is used here. Its public class is avoided on purpose: the class adds two to four microseconds
- * per row (encodings, copied options, promises) and keeps a list of all iterators.
+ * The part of the native binding that is used here. Its public class is avoided on purpose: the class adds
+ * two to four microseconds per row (encodings, copied options, promises) and keeps a list of all iterators.
  *
- * These calls check nothing: a closed database or a column of another one ends the process. Only `NativeDatabase` may use them. The
- * version is pinned in package.json; read `binding.cc` before you change it.
+ * These calls check nothing: a closed database or a column of another one ends the process. Only
+ * `NativeDatabase` may use them. The version is pinned in package.json; read `binding.cc` before you change
+ * it.
  */
 declare module "@nxtedition/rocksdb/binding" {
   const opaque: unique symbol;
@@ -20,10 +21,15 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly cacheSize: number;
     /** False: every table keeps its index and its filter in memory, outside the cache. */
     readonly cacheIndexAndFilterBlocks: boolean;
-    /** Each memtable takes a quarter of these bytes, and up to six may exist. Ignored without `compaction`. */
+    /**
+     * Each memtable takes a quarter of these bytes, and up to six may exist. Ignored without `compaction`.
+     */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";
-    /** With "level", L0 and L1 are never compressed and the other levels always are. `true` only adds a dictionary to each table. */
+    /**
+     * With "level", L0 and L1 are never compressed and the other levels always are. `true` only adds a
+     * dictionary to each table.
+     */
     readonly compression: boolean;
     /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
     readonly blockSize?: number;
@@ -103,7 +109,10 @@ declare module "@nxtedition/rocksdb/binding" {
     iterator: IteratorHandle,
     rowsMax: number,
   ): IteratorChunk<Part>;
-  /** Reads on a thread of Node's pool. Until `done`, any other use of the iterator ends the process, as does closing its database. */
+  /**
+   * Reads on a thread of Node's pool. Until `done`, any other use of the iterator ends the process, as does
+   * closing its database.
+   */
   export function iterator_nextv(
     iterator: IteratorHandle,
     rowsMax: number,

@@ -1,14 +1,16 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only before a database is opened */
 /**
- * Repairs a database over which an earlier copy of itself was copied. A rollback of `kubeadm upgrade` does that to a member that was
- * taken over from etcd: the operator removes only `member`, and Quorate's data lie beside it.
+ * Repairs a database over which an earlier copy of itself was copied. A rollback of `kubeadm upgrade` does
+ * that to a member that was taken over from etcd: the operator removes only `member`, and Quorate's data lie
+ * beside it.
  *
- * The file CURRENT then names the copy's manifest. RocksDB would delete the newer tables, but replay the newer write-ahead logs. It doesn't
- * notice that the writes in between are missing.
+ * The file CURRENT then names the copy's manifest. RocksDB would delete the newer tables, but replay the
+ * newer write-ahead logs. It doesn't notice that the writes in between are missing.
  *
- * RocksDB never reuses the number of a file, and begins a new manifest and log at each open. So if the database was opened since the copy,
- * its newer version is still intact. That one is preferred, because a member must not forget what it has acknowledged. Otherwise the copy has
- * overwritten the only manifest, and only the copy is intact.
+ * RocksDB never reuses the number of a file, and begins a new manifest and log at each open. So if the
+ * database was opened since the copy, its newer version is still intact. That one is preferred, because a
+ * member must not forget what it has acknowledged. Otherwise the copy has overwritten the only manifest, and
+ * only the copy is intact.
  */
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
@@ -34,13 +36,15 @@ const INCOMPLETE: Refusal = {
 export const QUARANTINE_PREFIX = "after-gap-";
 
 /**
- * Changes nothing in a database that lacks no write and has no foreign file, even if another process has it open. Deletes no data.
+ * Changes nothing in a database that lacks no write and has no foreign file, even if another process has it
+ * open. Deletes no data.
  *
  * @returns `undefined` if there was nothing to repair.
  */
 export function repairOverlaidCopy(directory: string): KeptVersion | Refusal | undefined {
   try {
-    // The names are read first. So each file that is read later knows what a running database had finished by then.
+    // The names are read first. So each file that is read later knows what a running database had finished by
+    // then.
     const names = readdirSync(directory);
     const current = readFileSync(join(directory, "CURRENT"), "utf8").trim();
     if (!filesOfKind(names, MANIFEST).includes(current)) return undefined;
@@ -61,7 +65,8 @@ function useNewerManifest(
   names: readonly string[],
   current: string,
 ): "newer" | Refusal | undefined {
-  // An open writes its options last. A manifest without later options is from an open that crashed, and may be incomplete.
+  // An open writes its options last. A manifest without later options is from an open that crashed, and may
+  // be incomplete.
   const lastOpen = maxOf([0, ...filesOfKind(names, OPTIONS).map(fileNumberOf)]);
   const others = filesOfKind(names, MANIFEST).filter(
     (name) => name !== current && fileNumberOf(name) < lastOpen,
@@ -79,8 +84,9 @@ function useNewerManifest(
 }
 
 /**
- * Quarantines the write-ahead logs that follow a gap in the sequence numbers. Only logs that began after the manifest's last edit are judged. No table depends on them. And RocksDB deletes a log only after an edit,
- * so in an intact database the log before such a log still exists, and ends exactly where it begins.
+ * Quarantines the write-ahead logs that follow a gap in the sequence numbers. Only logs that began after the
+ * manifest's last edit are judged. No table depends on them. And RocksDB deletes a log only after an edit, so
+ * in an intact database the log before such a log still exists, and ends exactly where it begins.
  */
 function quarantineLogsAfterGap(
   directory: string,

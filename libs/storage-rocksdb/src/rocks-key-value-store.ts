@@ -26,8 +26,9 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   /**
    * The longest key of each column whose keys may have several KiB. Its blocks get twice that size.
    *
-   * A table's index is in memory as a whole, uncompressed, and has a key for each block. If a key fills a block, keys that differ only at
-   * their end are all in the index, and a compressed table of 1 MiB has an index of 100 MiB. In a larger block they share their beginning.
+   * A table's index is in memory as a whole, uncompressed, and has a key for each block. If a key fills a
+   * block, keys that differ only at their end are all in the index, and a compressed table of 1 MiB has an
+   * index of 100 MiB. In a larger block they share their beginning.
    */
   readonly keyBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
@@ -37,9 +38,9 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   /**
    * Size of the memtables, divided evenly among the columns. Default 64 MiB.
    *
-   * A column is flushed when it has used about half of its share. While the disk is slow, it may use one and a half times its share.
-   * The write-ahead log grows to six times this size. A table file has an eighth of a share. So databases of tens of GiB need a few
-   * hundred MiB here.
+   * A column is flushed when it has used about half of its share. While the disk is slow, it may use one and
+   * a half times its share. The write-ahead log grows to six times this size. A table file has an eighth of a
+   * share. So databases of tens of GiB need a few hundred MiB here.
    */
   readonly memtableBytes?: number;
   /** Default false: a missing database is an error. */
@@ -52,18 +53,25 @@ const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
 /** RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
-/** The first and last key of each table stay in memory, and a table has an eighth of the budget. So the tables of a small column must not be tiny. */
+/**
+ * The first and last key of each table stay in memory, and a table has an eighth of the budget. So the tables
+ * of a small column must not be tiny.
+ */
 const KEYS_PER_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
-/** For flushes and compactions of one database. More threads would slow down the threads that answer requests. */
+/**
+ * For flushes and compactions of one database. More threads would slow down the threads that answer requests.
+ */
 const BACKGROUND_THREADS = 2;
 
 /**
- * A {@link KeyValueStore} on RocksDB. It belongs to the thread that opened it and must be closed before that thread ends.
+ * A {@link KeyValueStore} on RocksDB. It belongs to the thread that opened it and must be closed before that
+ * thread ends.
  *
- * Cost on a laptop with rows of 256 bytes: about 3 to 5 µs per row in a batch of 200 without a sync (1 µs of it for the native
- * call), 4 to 9 µs per key in a `getMany` of 200, 50 to 90 µs for a scan of 10 rows. A sync costs what the disk needs.
+ * Cost on a laptop with rows of 256 bytes: about 3 to 5 µs per row in a batch of 200 without a sync (1 µs of
+ * it for the native call), 4 to 9 µs per key in a `getMany` of 200, 50 to 90 µs for a scan of 10 rows. A sync
+ * costs what the disk needs.
  */
 export class RocksKeyValueStore<Column extends string = string> implements KeyValueStore<Column> {
   /** The binding copies each value that it looks up into a buffer of its own. */
@@ -74,7 +82,10 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     this.#database = database;
   }
 
-  /** @throws {StorageOpenError | StorageFormatError | StorageLockedError | StorageCorruptionError} The text says what to do. */
+  /**
+   * @throws {StorageOpenError | StorageFormatError | StorageLockedError | StorageCorruptionError} The text
+   *   says what to do.
+   */
   static async open<Column extends string>(
     options: RocksKeyValueStoreOptions<Column>,
   ): Promise<RocksKeyValueStore<Column>> {
@@ -95,8 +106,8 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
         ),
         blockSize: Math.max(BLOCK_BYTES_MIN, 2 * keyBytesMax),
         compaction: "level",
-        // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more CPU
-        // time than everything else in a put.
+        // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table.
+        // Training it took more CPU time than everything else in a put.
         compression: false,
         // The filter of "point-lookup" is smaller, but takes several times as long to build.
         ...(options.lookupColumns?.includes(name) && {
@@ -144,7 +155,10 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     this.#database.clearRange(column, from, to);
   }
 
-  /** Size of all files, including the write-ahead log. Lists the directory, which takes fractions of a millisecond. */
+  /**
+   * Size of all files, including the write-ahead log. Lists the directory, which takes fractions of a
+   * millisecond.
+   */
   sizeBytes(): number {
     let bytes = 0;
     for (const name of readdirSync(this.#database.directory)) {
@@ -161,7 +175,10 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
   }
 }
 
-/** Passes each operation to native code at once. Otherwise thousands of objects would wait for the garbage collector. */
+/**
+ * Passes each operation to native code at once. Otherwise thousands of objects would wait for the garbage
+ * collector.
+ */
 class RocksBatch<Column extends string> implements KeyValueBatch<Column> {
   readonly #database: NativeDatabase;
   /** `undefined` while the batch is empty. */

@@ -18,9 +18,15 @@ import { RocksKeyValueStore } from "./rocks-key-value-store";
 export interface RocksLogStorageOptions {
   /** Only for this database: `raft/` in the data directory of a member. */
   readonly directory: string;
-  /** Size of the block cache. Default 8 MiB, because Raft keeps the newest entries in memory and old ones are read once. */
+  /**
+   * Size of the block cache. Default 8 MiB, because Raft keeps the newest entries in memory and old ones are
+   * read once.
+   */
   readonly cacheBytes?: number;
-  /** Size of the memtables; see {@link RocksKeyValueStore}. The write-ahead log grows to six times this. Default 32 MiB. */
+  /**
+   * Size of the memtables; see {@link RocksKeyValueStore}. The write-ahead log grows to six times this.
+   * Default 32 MiB.
+   */
   readonly memtableBytes?: number;
   /** Maximum bytes of entry data in `start.tail`. Default 8 MiB. */
   readonly tailBytesMax?: number;
@@ -29,12 +35,13 @@ export interface RocksLogStorageOptions {
 const MIB = 1024 * 1024;
 
 /**
- * A {@link LogStorage} on its own RocksDB database. It belongs to the log-writer thread: every `append` blocks the thread until the
- * sync is done.
+ * A {@link LogStorage} on its own RocksDB database. It belongs to the log-writer thread: every `append`
+ * blocks the thread until the sync is done.
  */
 export const RocksLogStorage = {
   /**
-   * Creates and opens the log of a new member. The directory may exist if it is empty or left by an interrupted `create`.
+   * Creates and opens the log of a new member. The directory may exist if it is empty or left by an
+   * interrupted `create`.
    *
    * @throws {StorageIdentityError} The directory holds a member or other files.
    */

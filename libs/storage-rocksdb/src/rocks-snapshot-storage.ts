@@ -28,8 +28,8 @@ const REPLACED = "state.replaced";
 const SEALED_PREFIX = "state.sealed-";
 
 /**
- * A {@link SnapshotStorage} of RocksDB databases. The name of a directory says what it holds, so each step ends with one rename and
- * a sync of the parent directory.
+ * A {@link SnapshotStorage} of RocksDB databases. The name of a directory says what it holds, so each step
+ * ends with one rename and a sync of the parent directory.
  */
 export class RocksSnapshotStorage<Column extends string> implements SnapshotStorage<Column> {
   readonly #options: RocksSnapshotStorageOptions<Column>;
@@ -45,7 +45,9 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     this.#store = store;
   }
 
-  /** Completes or undoes a step that a crash has interrupted. If there is no state, an empty one is created. */
+  /**
+   * Completes or undoes a step that a crash has interrupted. If there is no state, an empty one is created.
+   */
   static async open<Column extends string>(
     options: RocksSnapshotStorageOptions<Column>,
   ): Promise<RocksSnapshotStorage<Column>> {
@@ -54,8 +56,9 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     if (existsSync(join(directory, `${SEALED_PREFIX}${compacted}`))) await replaceState(directory, compacted);
     await removeLeftovers(directory);
     const store = await openStore(options, STATE);
-    // The engine syncs the files in its directory, but not the directory's own name. Without this, a power loss could remove a new
-    // state on which the log already relies. It happens at each start, because an earlier start may have been killed before it.
+    // The engine syncs the files in its directory, but not the directory's own name. Without this, a power
+    // loss could remove a new state on which the log already relies. It happens at each start, because an
+    // earlier start may have been killed before it.
     await syncDirectoryAsync(directory);
     return new RocksSnapshotStorage(options, store);
   }

@@ -10,8 +10,8 @@ const AFTER_ASCII = Uint8Array.of(0x80);
 const NOT_ASCII = /[\u0080-\uffff]/;
 
 /**
- * The end of the rows that may be read as text. The shared bytes can end within a character, which would swallow the next byte unless
- * that is ASCII.
+ * The end of the rows that may be read as text. The shared bytes can end within a character, which would
+ * swallow the next byte unless that is ASCII.
  */
 export function textRangeEnd({ from, to, sharedBytes }: NamedScan): Uint8Array | undefined {
   if (sharedBytes === 0) return to;

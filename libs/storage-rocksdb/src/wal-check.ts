@@ -7,9 +7,15 @@ import { join } from "node:path";
 export interface WalCorruption {
   readonly file: string;
   readonly offset: number;
-  /** "rot" means that valid records follow, so the corrupt record was once complete. "torn" means that none follow, as after a crash during a write. A log that has lost its end looks the same. */
+  /**
+   * "rot" means that valid records follow, so the corrupt record was once complete. "torn" means that none
+   * follow, as after a crash during a write. A log that has lost its end looks the same.
+   */
   readonly kind: "rot" | "torn";
-  /** The number of valid records after the corrupt one. RocksDB silently drops them all when it opens the database. */
+  /**
+   * The number of valid records after the corrupt one. RocksDB silently drops them all when it opens the
+   * database.
+   */
   readonly soundAfter: number;
 }
 
@@ -22,13 +28,16 @@ export const BLOCK_BYTES = 32 * 1024;
 export const HEADER_BYTES = 7;
 const RECYCLABLE_HEADER_BYTES = 11;
 const RECYCLABLE_TYPES: readonly number[] = [5, 6, 7, 8, 11];
-/** The highest record type. Types 1 to 8 hold batches or parts of them, the others hold settings of the log. */
+/**
+ * The highest record type. Types 1 to 8 hold batches or parts of them, the others hold settings of the log.
+ */
 const TYPE_MAX = 11;
 const MASK_DELTA = 0xa282ead8;
 
 /**
- * Reads the write-ahead logs of a closed database, oldest first, and finds records with a wrong checksum. Must be called before the
- * database is opened, because opening silently drops everything after the first corrupt record.
+ * Reads the write-ahead logs of a closed database, oldest first, and finds records with a wrong checksum.
+ * Must be called before the database is opened, because opening silently drops everything after the first
+ * corrupt record.
  *
  * @returns An empty list if all records are valid.
  */
@@ -51,7 +60,8 @@ export function checkWal(directory: string): readonly WalCorruption[] {
 export const RECORD_TYPE = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 
 /**
- * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
+ * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it
+ * ignores a torn record at the end.
  *
  * @returns `undefined` if valid records follow a corrupt one.
  */

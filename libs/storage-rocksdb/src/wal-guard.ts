@@ -1,12 +1,14 @@
 /* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
-// RocksDB names its write-ahead logs (WALs) `NUMBER.log`, so jobs that clean up or rotate text logs find them. RocksDB doesn't notice:
-// it writes on through its descriptor, and silently opens without those rows the next time.
+// RocksDB names its write-ahead logs (WALs) `NUMBER.log`, so jobs that clean up or rotate text logs find
+// them. RocksDB doesn't notice: it writes on through its descriptor, and silently opens without those rows
+// the next time.
 //
-// So each WAL gets a *spare* name, a hard link, from which its real name is restored. That also works after a crash. A link doesn't help
-// against truncation. Then the rows are only in the memtables, and the database has to flush them.
+// So each WAL gets a *spare* name, a hard link, from which its real name is restored. That also works after a
+// crash. A link doesn't help against truncation. Then the rows are only in the memtables, and the database
+// has to flush them.
 //
-// Renaming the WALs would hide them from such jobs. But RocksDB has no setting for their names, and its own tools would open a crashed
-// database without them.
+// Renaming the WALs would hide them from such jobs. But RocksDB has no setting for their names, and its own
+// tools would open a crashed database without them.
 import { closeSync, linkSync, openSync, readdirSync, readSync, renameSync, rmSync, statSync } from "node:fs";
 import { unlink } from "node:fs/promises";
 import { join } from "node:path";
@@ -42,7 +44,10 @@ export function restorableWals(directory: string): readonly WalNames[] {
   return listWals(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
 }
 
-/** Removes a WAL's hard link. It must precede the deliberate removal of the WAL, which would otherwise be restored. */
+/**
+ * Removes a WAL's hard link. It must precede the deliberate removal of the WAL, which would otherwise be
+ * restored.
+ */
 export function removeSpareOf(log: string): void {
   rmSync(log.slice(0, -LOG_SUFFIX.length) + SPARE_SUFFIX, { force: true });
 }
@@ -61,7 +66,10 @@ export function restoreWals(directory: string, onRestored: (path: string) => voi
 export class WalGuard {
   /** Oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
-  /** The WALs below this number can't be relied on. It is infinite from a loss until RocksDB begins another WAL. */
+  /**
+   * The WALs below this number can't be relied on. It is infinite from a loss until RocksDB begins another
+   * WAL.
+   */
   #firstIntactWal = 0;
   #removals: Promise<unknown> = Promise.resolve();
 
@@ -83,13 +91,19 @@ export class WalGuard {
     return this.#firstIntactWal;
   }
 
-  /** Checks the newest WAL for truncation. That must happen before a write: RocksDB writes at its own offset, which would give a truncated WAL its size back. */
+  /**
+   * Checks the newest WAL for truncation. That must happen before a write: RocksDB writes at its own offset,
+   * which would give a truncated WAL its size back.
+   */
   beforeWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false && this.#restoreAndGetSize(wal) !== wal.bytes) this.#markLost(wal);
   }
 
-  /** Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before it had a link. */
+  /**
+   * Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So
+   * this also notices a WAL that was deleted before it had a link.
+   */
   afterWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false) {
@@ -133,7 +147,9 @@ export class WalGuard {
     else if (this.#firstIntactWal === Infinity) this.#firstIntactWal = wal.number;
   }
 
-  /** Returns the size of a WAL. If only its spare name has the whole content, the real name is restored first. */
+  /**
+   * Returns the size of a WAL. If only its spare name has the whole content, the real name is restored first.
+   */
   #restoreAndGetSize(wal: Wal): number {
     const bytes = sizeOf(wal.log);
     if (bytes >= wal.bytes || !this.#isNeeded(wal)) return bytes;
@@ -154,14 +170,18 @@ export class WalGuard {
     if (this.#isNeeded(wal)) this.#firstIntactWal = Infinity;
   }
 
-  /** Whether a WAL has unflushed rows. This must be called after the file was checked. Otherwise RocksDB could delete the WAL in between, which would be a false alarm. */
+  /**
+   * Whether a WAL has unflushed rows. This must be called after the file was checked. Otherwise RocksDB could
+   * delete the WAL in between, which would be a false alarm.
+   */
   #isNeeded(wal: Wal): boolean {
     return wal.number >= this.dependencies.oldestNeededWal();
   }
 
   #removeFlushed(): void {
     while (this.#wals.length > 1 && !this.#isNeeded(this.#wals[0]!)) {
-      // Freeing a large file takes milliseconds, so it runs in the background. If it fails, the next start removes the file.
+      // Freeing a large file takes milliseconds, so it runs in the background. If it fails, the next start
+      // removes the file.
       const removal = unlink(this.#wals.shift()!.spare).catch(() => undefined);
       this.#removals = this.#removals.then(() => removal);
     }
@@ -205,7 +225,10 @@ function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? MISSING;
 }
 
-/** A WAL that was emptied between `beforeWrite` and the write has the right size, but zeros in place of its first record. */
+/**
+ * A WAL that was emptied between `beforeWrite` and the write has the right size, but zeros in place of its
+ * first record.
+ */
 function beginsWithHole(path: string): boolean {
   let descriptor: number | undefined;
   try {

@@ -1,14 +1,18 @@
 /**
- * Entries are in two columns that alternate. New entries go to the active one while compaction removes those of the other. Then the emptied column is cleared in one step, and becomes the active one.
+ * Entries are in two columns that alternate. New entries go to the active one while compaction removes those
+ * of the other. Then the emptied column is cleared in one step, and becomes the active one.
  *
- * In a single column the engine would merge the new entries with the deletions of the old ones again and again, and write each entry four times. This way it writes each one twice.
+ * In a single column the engine would merge the new entries with the deletions of the old ones again and
+ * again, and write each entry four times. This way it writes each one twice.
  */
 
 /** `default` is the column that every RocksDB database has. */
 export type EntryColumn = "log" | "default";
 export const ENTRY_COLUMNS: readonly EntryColumn[] = ["log", "default"];
 
-/** Says which column is active: entries from index `from` on are in `column`, and earlier ones in the other. */
+/**
+ * Says which column is active: entries from index `from` on are in `column`, and earlier ones in the other.
+ */
 export interface ActiveColumn {
   readonly from: number;
   readonly column: EntryColumn;

@@ -3,7 +3,10 @@ export abstract class StorageError extends Error {
   abstract readonly code: string;
 }
 
-/** A write or sync failed. The contents of the disk are unknown until the store is opened again, so never retry in place. */
+/**
+ * A write or sync failed. The contents of the disk are unknown until the store is opened again, so never
+ * retry in place.
+ */
 export class StorageWriteError extends StorageError {
   override readonly name = "StorageWriteError";
   readonly code = "storage-write";
@@ -21,7 +24,9 @@ export class StorageLockedError extends StorageError {
   readonly code = "storage-locked";
 }
 
-/** The directory belongs to another member or cluster, is empty although it must hold data, or the reverse. */
+/**
+ * The directory belongs to another member or cluster, is empty although it must hold data, or the reverse.
+ */
 export class StorageIdentityError extends StorageError {
   override readonly name = "StorageIdentityError";
   readonly code = "storage-identity";
@@ -42,7 +47,10 @@ export class StorageOpenError extends StorageError {
   readonly code = "storage-open";
 }
 
-/** The disk is full. The result of the last write is unknown until the store is opened again, which also needs some space. */
+/**
+ * The disk is full. The result of the last write is unknown until the store is opened again, which also needs
+ * some space.
+ */
 export class StorageFullError extends StorageError {
   override readonly name = "StorageFullError";
   readonly code = "storage-full";

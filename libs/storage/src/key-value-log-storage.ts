@@ -38,7 +38,10 @@ import type {
 } from "./log-storage";
 import { migrateLog } from "./migrations/one-column-log";
 
-/** The size of the scratch buffer, which fits the row of a full batch of proposals. The store's batch copies the row at once. */
+/**
+ * The size of the scratch buffer, which fits the row of a full batch of proposals. The store's batch copies
+ * the row at once.
+ */
 const SCRATCH_ROW_BYTES = 1280 * 1024;
 let scratchRow: Uint8Array | undefined;
 
@@ -60,8 +63,8 @@ export type KeyValueLogStorageOptions = LogReaderOptions;
 /**
  * A {@link LogStorage} on a {@link KeyValueStore} that nothing else uses. `log-rows.ts` describes the rows.
  *
- * Invariants: there is no gap between `compacted` and the last entry. The term runs give the term of every entry. All rows of one
- * `append` are in one synced batch, so a crash never leaves a part of it.
+ * Invariants: there is no gap between `compacted` and the last entry. The term runs give the term of every
+ * entry. All rows of one `append` are in one synced batch, so a crash never leaves a part of it.
  */
 export class KeyValueLogStorage implements LogStorage {
   readonly start: LogStart;
@@ -218,7 +221,8 @@ export class KeyValueLogStorage implements LogStorage {
       const emptiedColumn = target >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // The clearing comes after the batch, because it is not synced. A crash may then leave removed entries in the column, but never loses entries that the log still has.
+      // The clearing comes after the batch, because it is not synced. A crash may then leave removed entries
+      // in the column, but never loses entries that the log still has.
       if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(target + 1));
     }
     return { at: this.#compacted, chain: this.#compactedChain };
@@ -235,7 +239,10 @@ export class KeyValueLogStorage implements LogStorage {
     this.#lastIndex = snapshot.index;
   }
 
-  /** Removes the entries up to `head`. The first entry that stays begins a term run, so that the log always has the term of its first entry. */
+  /**
+   * Removes the entries up to `head`. The first entry that stays begins a term run, so that the log always
+   * has the term of its first entry.
+   */
   #removeUpTo(head: SnapshotHead): void {
     const first = head.index + 1;
     const runs = this.#termRuns.filter((run) => run.index >= first);
@@ -269,7 +276,10 @@ export class KeyValueLogStorage implements LogStorage {
     this.#compactedChain = chain;
   }
 
-  /** Removes the entries from `from` on. Deletes key by key, because a batch can't hold a range delete. A conflicting suffix is short. */
+  /**
+   * Removes the entries from `from` on. Deletes key by key, because a batch can't hold a range delete. A
+   * conflicting suffix is short.
+   */
   #truncate(from: LogIndex): void {
     invariant(from > this.#compacted.index, "only entries after the compacted one are dropped", { from });
     for (let index = from as number; index <= this.#lastIndex; index += 1)

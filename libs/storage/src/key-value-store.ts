@@ -1,9 +1,9 @@
 /**
- * An ordered map of bytes with named columns and atomic batches. It holds the applied state. All calls but `load` are synchronous,
- * so a store belongs to one thread.
+ * An ordered map of bytes with named columns and atomic batches. It holds the applied state. All calls but
+ * `load` are synchronous, so a store belongs to one thread.
  *
- * Its reads have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store without importing this
- * contract.
+ * Its reads have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store
+ * without importing this contract.
  */
 export interface KeyValueStore<Column extends string = string> extends AsyncDisposable {
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
@@ -37,11 +37,17 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
 export interface KeyValueScanOptions {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
-  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large range. */
+  /**
+   * Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large
+   * range.
+   */
   readonly expect?: number;
   /** The most bytes to read ahead, for a reader that soon stops. */
   readonly aheadBytesMax?: number;
-  /** Whether `seek` may also go back. It suits single rows of a whole column in any order, because each seek reads only the next row. */
+  /**
+   * Whether `seek` may also go back. It suits single rows of a whole column in any order, because each seek
+   * reads only the next row.
+   */
   readonly seeksBack?: boolean;
   /** Whether the caller will use `load`. */
   readonly usesLoad?: boolean;
@@ -69,11 +75,15 @@ export interface NamedRows {
 export interface KeyValueIterator extends Disposable {
   /** `undefined` at the end. Returned rows stay valid. */
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
-  /** Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without `seeksBack`. */
+  /**
+   * Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without
+   * `seeksBack`.
+   */
   seek(key: Uint8Array): void;
   /**
-   * Reads the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is called, the iterator may only
-   * be closed, and then there is no call. `next` throws the error of a read that failed. A store without a disk lacks this method.
+   * Reads the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is
+   * called, the iterator may only be closed, and then there is no call. `next` throws the error of a read
+   * that failed. A store without a disk lacks this method.
    *
    * @returns False if `next` can be called at once.
    */
@@ -89,7 +99,8 @@ export interface KeyValueBatch<Column extends string = string> {
   /**
    * Writes and empties the batch. With `sync` the batch survives a power loss when this returns.
    *
-   * @throws {StorageWriteError} The result is unknown. The process must stop and open the store again; never retry in place.
+   * @throws {StorageWriteError} The result is unknown. The process must stop and open the store again; never
+   *   retry in place.
    */
   write(options: { readonly sync: boolean }): void;
   clear(): void;

@@ -23,7 +23,9 @@ const EMPTY_RANGE_START = new Uint8Array(0);
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
   readonly location: string;
-  /** Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it. */
+  /**
+   * Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it.
+   */
   readonly tailBytesMax: number;
 }
 
@@ -61,7 +63,10 @@ export class LogReader {
     return decoded;
   }
 
-  /** Reads all that a start needs. The incarnation in the result is the next one, and the caller must store it. */
+  /**
+   * Reads all that a start needs. The incarnation in the result is the next one, and the caller must store
+   * it.
+   */
   start(identity: LogIdentity): LogStart {
     this.activeColumn = this.#readMeta("turn", decodeActiveColumnRow);
     const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => decodeNumbersRow(key, row, 1));
@@ -105,8 +110,8 @@ export class LogReader {
   }
 
   /**
-   * Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start. Raft must
-   * see all uncommitted entries, to know whether one changes the voters. Leaders limit their size.
+   * Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start.
+   * Raft must see all uncommitted entries, to know whether one changes the voters. Leaders limit their size.
    */
   #readTail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
     const newestFirst: Entry[] = [];

@@ -202,7 +202,10 @@ export function decodeConfigurationRow(key: Uint8Array, row: Uint8Array): Config
   return offset === body.length ? { incoming, outgoing, learners } : undefined;
 }
 
-/** Encodes the identity as JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. */
+/**
+ * Encodes the identity as JSON, so that an operator can read it with any tool. Ids are in hex, because JSON
+ * numbers would lose digits.
+ */
 export function encodeIdentityRow(key: Uint8Array, identity: LogIdentity, format: number): Uint8Array {
   const json = JSON.stringify({
     format,

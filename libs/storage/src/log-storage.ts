@@ -25,7 +25,10 @@ export interface LogStart {
   readonly compactedChain: number;
   /** The first entry of each term run, ascending. They give the term of every entry. */
   readonly termRuns: readonly EntryId[];
-  /** The newest entries up to `tailBytesMax`, and all uncommitted ones, without gaps. Their checksums were verified. */
+  /**
+   * The newest entries up to `tailBytesMax`, and all uncommitted ones, without gaps. Their checksums were
+   * verified.
+   */
   readonly tail: readonly Entry[];
   /** True if this log has an anchor, so that a missing one means corruption. The oldest logs have none. */
   readonly anchored: boolean;
@@ -86,21 +89,23 @@ export interface LogStorage extends AsyncDisposable {
    */
   append(writes: readonly LogWrite[]): void;
   /**
-   * Does one step of the compaction up to `upTo`: removes at most `entriesMax` entries and stores the new beginning of the log in
-   * the same synced batch. Repeat it until `upTo` is reached. Does nothing if the log already begins later.
+   * Does one step of the compaction up to `upTo`: removes at most `entriesMax` entries and stores the new
+   * beginning of the log in the same synced batch. Repeat it until `upTo` is reached. Does nothing if the log
+   * already begins later.
    *
    * @throws {StorageWriteError | StorageCorruptionError}
    */
   compact(upTo: LogIndex, configuration: Configuration, entriesMax: number): LogCompacted;
   /**
-   * Gives the log to another cluster. The new identity and `write` are stored in one synced batch. Open the log again afterwards.
+   * Gives the log to another cluster. The new identity and `write` are stored in one synced batch. Open the
+   * log again afterwards.
    *
    * @throws {StorageWriteError}
    */
   changeCluster(identity: LogIdentity, write: LogWrite): void;
   /**
-   * Consecutive entries from `from` to `to` (both included). Stops after `bytesMax` bytes of data, but returns at least one entry.
-   * Empty if `from` was already removed.
+   * Consecutive entries from `from` to `to` (both included). Stops after `bytesMax` bytes of data, but
+   * returns at least one entry. Empty if `from` was already removed.
    *
    * @throws {StorageCorruptionError} An entry is missing or corrupt.
    */

@@ -3,8 +3,8 @@ import BTree from "sorted-btree";
 import { StorageLockedError, StorageWriteError } from "./errors";
 
 /**
- * Keys are strings with one character per byte (`binaryString`). They have the order of the bytes, and comparing them needs no
- * native call.
+ * Keys are strings with one character per byte (`binaryString`). They have the order of the bytes, and
+ * comparing them needs no native call.
  */
 export type MemoryTree = BTree<string, Uint8Array>;
 
@@ -29,8 +29,8 @@ export interface MemoryDiskOptions {
 const UNSYNCED_BATCHES_MAX = 1_000;
 
 /**
- * The disk of a store in memory. It guarantees what a real disk does: batches become durable in order, a sync makes all batches up
- * to it durable, and a crash loses only the last ones after that.
+ * The disk of a store in memory. It guarantees what a real disk does: batches become durable in order, a sync
+ * makes all batches up to it durable, and a crash loses only the last ones after that.
  *
  * ```text
  *   batches    1  2  3(sync)  4  5  6
@@ -62,8 +62,9 @@ export class MemoryDisk<Column extends string = string> {
   }
 
   /**
-   * A power loss, or the end of the process if all batches are kept. The store that has the disk open is ended without notice. The
-   * first `keepUnsynced` (0 to {@link unsyncedBatches}) of the unsynced batches remain.
+   * A power loss, or the end of the process if all batches are kept. The store that has the disk open is
+   * ended without notice. The first `keepUnsynced` (0 to {@link unsyncedBatches}) of the unsynced batches
+   * remain.
    */
   crash(keepUnsynced: number): void {
     invariant(
@@ -83,7 +84,8 @@ export class MemoryDisk<Column extends string = string> {
   /**
    * Every write fails until the next crash or {@link stopFailing}, as on a full or broken disk.
    *
-   * @param storesFirstWrite True: the first failed write is stored anyway, unsynced. Its writer can't know that.
+   * @param storesFirstWrite True: the first failed write is stored anyway, unsynced. Its writer can't know
+   *   that.
    */
   failWrites(storesFirstWrite: boolean): void {
     this.#failing = storesFirstWrite ? "first-reaches" : "yes";
@@ -100,8 +102,8 @@ export class MemoryDisk<Column extends string = string> {
   }
 
   /**
-   * Removes the newest `syncs` (0 to {@link syncedKept}) synced states, like a flipped bit in a write-ahead log. The disk must not
-   * be open.
+   * Removes the newest `syncs` (0 to {@link syncedKept}) synced states, like a flipped bit in a write-ahead
+   * log. The disk must not be open.
    */
   loseSyncs(syncs: number): void {
     invariant(this.#user === undefined && syncs <= this.#synced.length, "a closed disk loses what it kept", {

@@ -29,8 +29,8 @@ export interface AnchorMedium extends Disposable {
 const SLOTS = [0, 1] as const;
 
 /**
- * An {@link Anchor} of two slots that are written in turn. A crash during a write corrupts the older slot, and the newer one still
- * holds the last record that others could rely on.
+ * An {@link Anchor} of two slots that are written in turn. A crash during a write corrupts the older slot,
+ * and the newer one still holds the last record that others could rely on.
  */
 export class SlottedAnchor implements Anchor {
   readonly recordAtOpen: AnchorRecord | undefined;

@@ -425,7 +425,8 @@ export function keyValueStoreContract(name: string, newFixture: () => Promise<Ke
           batch.write({ sync: false });
         }
         const reverse = randomChance(prng, 0.5);
-        const expected = [...model.keys()].filter((key) => key >= a && key < b).sort(); // ASCII: same order as bytes
+        // ASCII: same order as bytes.
+        const expected = [...model.keys()].filter((key) => key >= a && key < b).sort();
         if (reverse) expected.reverse();
 
         expect(keys(a, b, { reverse, expect: randomInteger(prng, 1, 40) })).toBe(expected.join(" "));

@@ -549,7 +549,10 @@ function appendWrite(entries: readonly Entry[]): LogWrite {
   return { truncateFrom: undefined, entries, hardState: undefined };
 }
 
-/** Returns an entry in a comparable form. Stores may return any kind of Uint8Array, so only the bytes are compared. */
+/**
+ * Returns an entry in a comparable form. Stores may return any kind of Uint8Array, so only the bytes are
+ * compared.
+ */
 function toComparable(entry: Entry): unknown {
   return { ...entry, data: [...entry.data] };
 }

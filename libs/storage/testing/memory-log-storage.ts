@@ -72,11 +72,15 @@ const LOCATION = "the memory disk";
 type MemoryLogOptions = Partial<Omit<KeyValueLogStorageOptions, "location">>;
 
 /**
- * A {@link LogStorage} in memory. It stores the same rows as the one on RocksDB, so simulations test the encoding and the checks
- * too.
+ * A {@link LogStorage} in memory. It stores the same rows as the one on RocksDB, so simulations test the
+ * encoding and the checks too.
  */
 export const MemoryLogStorage = {
-  /** Creates the log of a new member on `disk`. @throws {StorageIdentityError} It already holds a member. */
+  /**
+   * Creates the log of a new member on `disk`.
+   *
+   * @throws {StorageIdentityError} It already holds a member.
+   */
   create(disk: MemoryLogDisk, bootstrap: LogBootstrap, options: MemoryLogOptions = {}): LogStorage {
     return closeOnError(new MemoryKeyValueStore(disk), (store) =>
       KeyValueLogStorage.create(

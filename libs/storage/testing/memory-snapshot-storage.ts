@@ -20,7 +20,9 @@ export class MemorySnapshotStorage<Column extends string> implements SnapshotSto
   #store: MemoryKeyValueStore<Column>;
   #staging: MemoryKeyValueStore<Column> | undefined;
 
-  /** @param compacted The index after which the log begins. A snapshot sealed at this index becomes the state. */
+  /**
+   * @param compacted The index after which the log begins. A snapshot sealed at this index becomes the state.
+   */
   constructor(disks: MemoryStateDisks<Column>, compacted: LogIndex) {
     this.#disks = disks;
     if (disks.sealed?.index === compacted) disks.disk = disks.sealed.disk;

@@ -11,8 +11,8 @@ export interface SnapshotStorageFixture {
 }
 
 /**
- * Tests that every {@link SnapshotStorage} must pass. Call it at the top level of a spec file. Closing and opening again stands for
- * a crash, because a finished step is durable.
+ * Tests that every {@link SnapshotStorage} must pass. Call it at the top level of a spec file. Closing and
+ * opening again stands for a crash, because a finished step is durable.
  *
  * @param newFixture Makes an empty fixture with the columns "a" and "b". Called once per test.
  */

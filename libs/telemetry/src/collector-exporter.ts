@@ -1,4 +1,5 @@
-// Wraps an OTLP exporter of the SDK, to report the items that a collector rejects in a partial success. The SDK reports that only to its diagnostic log.
+// Wraps an OTLP exporter of the SDK, to report the items that a collector rejects in a partial success. The
+// SDK reports that only to its diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { PartialSuccess } from "./export-failures";
@@ -14,7 +15,10 @@ interface Exporter<Items, Result> {
 const PARTIAL_SUCCESS = "Received Partial Success response:";
 const MESSAGE_LENGTH_MAX = 300;
 
-/** The `partial_success` of the response that is being handled, as JSON. The SDK logs it synchronously, just before it calls back. */
+/**
+ * The `partial_success` of the response that is being handled, as JSON. The SDK logs it synchronously, just
+ * before it calls back.
+ */
 let partialSuccess: string | undefined;
 
 export class CollectorExporter<Items, Result> implements Exporter<Items, Result> {

@@ -2,12 +2,18 @@ import { hideCredentials, systemClock, type Clock } from "@quorate/base";
 import type { LogFields, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
-/** Each warning is logged at most once in this interval. The warning is exported too, so without a limit each failure would cause the next. */
+/**
+ * Each warning is logged at most once in this interval. The warning is exported too, so without a limit each
+ * failure would cause the next.
+ */
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
 const FAILING_MS = 60_000;
 
-/** The `partial_success` of an OTLP response. If nothing was rejected, it is only a warning from the collector. */
+/**
+ * The `partial_success` of an OTLP response. If nothing was rejected, it is only a warning from the
+ * collector.
+ */
 export interface PartialSuccess {
   readonly rejectedCount: number;
   readonly reason: string;
@@ -15,7 +21,10 @@ export interface PartialSuccess {
 
 /** Counts and logs the telemetry that did not reach a collector. */
 export class ExportFailures {
-  /** How many spans and log records were dropped, and how many data points were rejected. A failed export of metrics doesn't count, because the next one makes up for it. */
+  /**
+   * How many spans and log records were dropped, and how many data points were rejected. A failed export of
+   * metrics doesn't count, because the next one makes up for it.
+   */
   readonly dropped = { traces: 0, logs: 0, metrics: 0 };
   /** The logger of the process. `startLog` sets it. */
   logger: Pick<Logger, "warn"> | undefined;

@@ -1,4 +1,7 @@
-// Exports logs and metrics from a worker thread. The last lines of a log say why its process exits, and most exits are immediate: after a broken invariant the event loop must not run again. So another thread exports, and the exiting thread blocks briefly until that one is done. The thread also keeps the encoding of metrics away from Raft and from requests.
+// Exports logs and metrics from a worker thread. The last lines of a log say why its process exits, and most
+// exits are immediate: after a broken invariant the event loop must not run again. So another thread exports,
+// and the exiting thread blocks briefly until that one is done. The thread also keeps the encoding of metrics
+// away from Raft and from requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { ExportFailures, PartialSuccess } from "./export-failures";
@@ -29,7 +32,10 @@ export interface PartialSuccessMessage {
 const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
 /** How long an exit waits for the collector: usually, and if it has failed recently. */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
-/** How long an exit waits for the thread itself. With little CPU, a start can fail before the thread has loaded its code. */
+/**
+ * How long an exit waits for the thread itself. With little CPU, a start can fail before the thread has
+ * loaded its code.
+ */
 const THREAD_START_MS = 3000;
 /** The heap limits of the worker. V8's default would let the young generation alone take 48 MiB. */
 const WORKER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;

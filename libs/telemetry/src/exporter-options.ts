@@ -30,7 +30,9 @@ function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
   return { keepAlive: true, timeout: timeoutMs, ...proxyAgentOptions(proxy) };
 }
 
-/** Says why an export has failed. It leaves out the collector's response text, which may echo a secret header. */
+/**
+ * Says why an export has failed. It leaves out the collector's response text, which may echo a secret header.
+ */
 export function exportFailureText(error: Error, { proxy }: Pick<Collector, "proxy">): string {
   const { code } = error as { code?: number | string };
   const text =
@@ -42,7 +44,11 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/** An HTTPS agent that reads the certificates for each connection, so that renewed files apply, and an unreadable file fails the export. The SDK reads them only once, and trusts the system's CAs if it can't read the given one. */
+/**
+ * An HTTPS agent that reads the certificates for each connection, so that renewed files apply, and an
+ * unreadable file fails the export. The SDK reads them only once, and trusts the system's CAs if it can't
+ * read the given one.
+ */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
     // A resumed session would keep a certificate that has been replaced.
@@ -77,7 +83,10 @@ class TlsAgent extends HttpsAgent {
   }
 }
 
-/** Reads a certificate or key file. The error leaves out the path, because someone may have put the key itself into the variable. */
+/**
+ * Reads a certificate or key file. The error leaves out the path, because someone may have put the key itself
+ * into the variable.
+ */
 async function readPemFile(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
   return await readSmallFileAsync(path).catch((error: unknown) => {

@@ -1,11 +1,17 @@
-// OpenTelemetry requires a `service.instance.id` that is unique to a process, but many clusters have a member `m1`. A random id would start new time series at each restart, and the member id isn't known yet when logging starts. So the id is derived from the creation time of the data directory, which is as good as a stored random number. A process that starts before the directory exists gets a random id.
+// OpenTelemetry requires a `service.instance.id` that is unique to a process, but many clusters have a member
+// `m1`. A random id would start new time series at each restart, and the member id isn't known yet when
+// logging starts. So the id is derived from the creation time of the data directory, which is as good as a
+// stored random number. A process that starts before the directory exists gets a random id.
 import { hash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 
 let suffix: string | undefined;
 
-/** Returns the id of this process, such as `m1-3f9a61c2`. The first call decides the suffix, so that all signals have the same. */
+/**
+ * Returns the id of this process, such as `m1-3f9a61c2`. The first call decides the suffix, so that all
+ * signals have the same.
+ */
 export function instanceId(name: string, dataDir?: string): string {
   suffix ??= hash("sha256", directoryFingerprint(dataDir) ?? randomUUID()).slice(0, 8);
   return `${name}-${suffix}`;

@@ -116,7 +116,10 @@ function tryWrite(
   }
 }
 
-/** Returns a non-blocking descriptor for a pipe or terminal. It opens a new one, because other processes may share the given descriptor and change its mode. */
+/**
+ * Returns a non-blocking descriptor for a pipe or terminal. It opens a new one, because other processes may
+ * share the given descriptor and change its mode.
+ */
 function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(
@@ -124,7 +127,8 @@ function reopenNonBlocking(descriptor: number): number {
       constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY,
     );
   } catch {
-    // A socket can't be reopened, nor can another user's pipe. But Node makes the descriptor non-blocking when it creates `process.stdout` or `process.stderr`.
+    // A socket can't be reopened, nor can another user's pipe. But Node makes the descriptor non-blocking
+    // when it creates `process.stdout` or `process.stderr`.
     if (descriptor === 1) return process.stdout.fd;
     return descriptor === 2 ? process.stderr.fd : descriptor;
   }

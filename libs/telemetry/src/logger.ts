@@ -8,7 +8,10 @@ import { RepeatedLines } from "./repeated-lines";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
-/** The structured fields of a log record. `error` is written with its stack and causes. A bigint is an id and is written in hex. `traceparent` links the record to a span. */
+/**
+ * The structured fields of a log record. `error` is written with its stack and causes. A bigint is an id and
+ * is written in hex. `traceparent` links the record to a span.
+ */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /** A structured logger. The message is constant, and values that vary go into the fields. */
@@ -33,8 +36,8 @@ export interface LoggerOptions {
   /** Writes readable text instead of JSON. Default: true if the only output is a terminal. */
   readonly pretty?: boolean | undefined;
   /**
-   * Where the lines go: `stdout`, `stderr`, or paths of files, to which they are appended. `default` and `systemd/journal` are standard
-   * output. Default: standard output.
+   * Where the lines go: `stdout`, `stderr`, or paths of files, to which they are appended. `default` and
+   * `systemd/journal` are standard output. Default: standard output.
    */
   readonly outputs?: readonly string[];
   /** A second destination that also gets each line, always as JSON. */
@@ -49,7 +52,9 @@ export interface LogDestination {
 /** The functions that write out the buffered lines of this process's loggers. */
 const flushCallbacks: (() => void)[] = [];
 
-/** Writes all buffered lines. It runs automatically when the process exits, but not when `execve` replaces it. */
+/**
+ * Writes all buffered lines. It runs automatically when the process exits, but not when `execve` replaces it.
+ */
 export function flushLogs(): void {
   for (const flush of flushCallbacks) flush();
 }
@@ -58,7 +63,10 @@ export function flushAtExit(flush: () => void): void {
   if (flushCallbacks.push(flush) === 1) process.on("exit", flushLogs);
 }
 
-/** Makes a logger for standard output or `destination`. It never waits for its output, and never throws because of it. */
+/**
+ * Makes a logger for standard output or `destination`. It never waits for its output, and never throws
+ * because of it.
+ */
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -94,7 +102,10 @@ function serializedError(error: unknown): unknown {
   return pino.stdSerializers.errWithCause(error.cause === undefined ? asError(error) : error);
 }
 
-/** Adapts pino to {@link Logger}. It merges the fields of child loggers itself, because pino would repeat a key in the line, and some log stores refuse such JSON. */
+/**
+ * Adapts pino to {@link Logger}. It merges the fields of child loggers itself, because pino would repeat a
+ * key in the line, and some log stores refuse such JSON.
+ */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
   readonly #repeats: RepeatedLines;
@@ -189,7 +200,10 @@ const PRETTY_OPTIONS = {
   errorLikeObjectKeys: ["error"],
 };
 
-/** Formats JSON lines as readable text, in this thread. pino's own transports run in a worker thread, whose file a bundled program lacks. */
+/**
+ * Formats JSON lines as readable text, in this thread. pino's own transports run in a worker thread, whose
+ * file a bundled program lacks.
+ */
 function prettyStream(destination: LogDestination, colorize = false): pino.DestinationStream {
   const format = pretty.prettyFactory({ ...PRETTY_OPTIONS, colorize });
   return { write: (line) => destination.write(format(JSON.parse(line, printableField))) };

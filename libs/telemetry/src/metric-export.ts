@@ -1,4 +1,6 @@
-// Exports metrics over OTLP. An export reads them in Prometheus's text format, as a scrape does. So requests cost nothing extra, and scrapes and exports show the same. Besides, a gateway gets its member's metrics only as text.
+// Exports metrics over OTLP. An export reads them in Prometheus's text format, as a scrape does. So requests
+// cost nothing extra, and scrapes and exports show the same. Besides, a gateway gets its member's metrics
+// only as text.
 import { backgroundClock, pause } from "@quorate/base";
 import { telemetryFailed } from "./guard-telemetry";
 
@@ -12,7 +14,10 @@ export interface MetricSnapshot {
   readonly readAt: number;
 }
 
-/** How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may be down. */
+/**
+ * How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may
+ * be down.
+ */
 const FINAL_READ_TIMEOUT_MS = 200;
 
 let send: ((snapshot: MetricSnapshot) => void) | undefined;
@@ -34,8 +39,8 @@ export function startMetricExport(
 }
 
 /**
- * Makes `source` the metrics that this process exports, in place of any earlier one. In a member the gateway starts last, and its metrics
- * include the raft-node's. Disposing exports the last values.
+ * Makes `source` the metrics that this process exports, in place of any earlier one. In a member the gateway
+ * starts last, and its metrics include the raft-node's. Disposing exports the last values.
  */
 export function exportMetrics(source: MetricSource): AsyncDisposable {
   if (send !== undefined) currentSource = source;

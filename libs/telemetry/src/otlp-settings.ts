@@ -1,4 +1,6 @@
-// Reads OpenTelemetry's standard environment variables without its SDK, so that a process that exports nothing never loads the SDK. No value stops a process: an invalid one gets a warning and counts as unset, as the specification demands.
+// Reads OpenTelemetry's standard environment variables without its SDK, so that a process that exports
+// nothing never loads the SDK. No value stops a process: an invalid one gets a warning and counts as unset,
+// as the specification demands.
 import { hideCredentials, readProxySettings, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
@@ -183,7 +185,10 @@ class VariableReader {
     return undefined;
   }
 
-  /** Returns the headers of a signal, or `undefined` if one is malformed. The SDK would leave out a malformed header. But without its login or tenant, the data could reach the wrong readers. */
+  /**
+   * Returns the headers of a signal, or `undefined` if one is malformed. The SDK would leave out a malformed
+   * header. But without its login or tenant, the data could reach the wrong readers.
+   */
   #headers(signal: Signal): Record<string, string> | undefined {
     const headers: Record<string, string> = {};
     for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", signalVariable(signal, "HEADERS")]) {

@@ -4,7 +4,10 @@ import type { Clock } from "@quorate/base";
 export const SUMMARY_INTERVAL_MS = 60_000;
 /** How many equal lines are written before further ones are suppressed. */
 const EQUAL_LINES_MAX = 3;
-/** How many warnings with the same message are written, even with different fields. A client can cause some warnings with ever new fields. */
+/**
+ * How many warnings with the same message are written, even with different fields. A client can cause some
+ * warnings with ever new fields.
+ */
 const WARNINGS_MAX = 100;
 /** How many distinct lines are tracked. Further ones are not deduplicated. */
 const LINES_MAX = 1000;
@@ -18,9 +21,15 @@ interface Repeats {
   write: ((repeats: number) => void) | undefined;
 }
 
-/** Deduplicates log lines, so that a repeating line doesn't bury the others. After the first few, its repeats are counted, and written as one line. */
+/**
+ * Deduplicates log lines, so that a repeating line doesn't bury the others. After the first few, its repeats
+ * are counted, and written as one line.
+ */
 export class RepeatedLines {
-  /** The repeats, keyed by the whole line, or by the message of a warning. The most recently suppressed entry is last. */
+  /**
+   * The repeats, keyed by the whole line, or by the message of a warning. The most recently suppressed entry
+   * is last.
+   */
   readonly #repeats = new Map<string, Repeats>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}

@@ -23,7 +23,8 @@ export class TracingConfigurationError extends Error {
 }
 
 /**
- * Returns the sampler that `OTEL_TRACES_SAMPLER` and `OTEL_TRACES_SAMPLER_ARG` choose. Default: `parentbased_always_on`.
+ * Returns the sampler that `OTEL_TRACES_SAMPLER` and `OTEL_TRACES_SAMPLER_ARG` choose. Default:
+ * `parentbased_always_on`.
  *
  * @param random Returns a number from 0 to below 1. Called for each request that begins a trace.
  * @throws {TracingConfigurationError} A variable has an invalid value.
@@ -48,7 +49,10 @@ function parentBasedSampler(root: Sampler): Sampler {
   return (parent) => (parent === undefined ? root(undefined) : isSampled(parent));
 }
 
-/** Returns a sampler for a ratio of the traces. For an existing trace it decides by the trace id, so that all processes decide alike. */
+/**
+ * Returns a sampler for a ratio of the traces. For an existing trace it decides by the trace id, so that all
+ * processes decide alike.
+ */
 function ratioSampler(ratio: number, random: () => number): Sampler {
   return (parent) => {
     const ids = parent === undefined ? undefined : traceIdsOf(parent);

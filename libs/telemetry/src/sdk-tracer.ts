@@ -14,7 +14,10 @@ import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";
 
-/** Makes spans with an OpenTelemetry tracer. This class decides which requests are sampled, so that tracer records every span. */
+/**
+ * Makes spans with an OpenTelemetry tracer. This class decides which requests are sampled, so that tracer
+ * records every span.
+ */
 export class SdkTracer implements Tracer {
   readonly enabled = true;
   readonly #tracer: ApiTracer;
@@ -106,7 +109,10 @@ class SdkSpan implements Span {
   }
 }
 
-/** Maps span kinds to the names in `SpanKind`. It holds names and not values, because the first use of a value would load OpenTelemetry. */
+/**
+ * Maps span kinds to the names in `SpanKind`. It holds names and not values, because the first use of a value
+ * would load OpenTelemetry.
+ */
 const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
   internal: "INTERNAL",
   server: "SERVER",

@@ -6,7 +6,9 @@ import type { Batching } from "./otlp-settings";
 /** `ExportResultCode.FAILED`, whose package is no direct dependency. */
 const EXPORT_FAILED = 1;
 
-/** Sends spans in batches, and reports those that are lost. The SDK's own queue drops them without a count. */
+/**
+ * Sends spans in batches, and reports those that are lost. The SDK's own queue drops them without a count.
+ */
 export function createSpanQueue(
   exporter: SpanExporter,
   batching: Batching,

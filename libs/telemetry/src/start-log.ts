@@ -9,7 +9,9 @@ import { loadTracing } from "./start-tracing";
 import { QUORATE_BUILD } from "./version";
 
 /**
- * Creates the logger of a whole process: see {@link createLogger}. It logs which build runs, and later the exceptions of telemetry code. It also starts the OTLP export of logs and metrics, if the environment variables enable it.
+ * Creates the logger of a whole process: see {@link createLogger}. It logs which build runs, and later the
+ * exceptions of telemetry code. It also starts the OTLP export of logs and metrics, if the environment
+ * variables enable it.
  *
  * @param dataDir The data directory of a process that has one, for its {@link instanceId}.
  */
@@ -27,7 +29,8 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   );
   EXPORT_FAILURES.logger = logger;
   for (const warning of settings.warnings) logger.warn(warning);
-  // Loads the SDK now, because a member may wait long before it starts tracing, and an upgrade may replace the installed files meanwhile.
+  // Loads the SDK now, because a member may wait long before it starts tracing, and an upgrade may replace
+  // the installed files meanwhile.
   if (traces !== undefined) loadTracing();
   if (thread === undefined) return logger;
   flushAtExit(() => thread.flush());

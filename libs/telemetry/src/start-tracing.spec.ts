@@ -124,8 +124,8 @@ describe("the export of spans", () => {
 const RESOURCE = "deployment=blue%20one,service.instance.id=i7";
 
 /**
- * Runs `script` in a new process with these variables, and returns its result after the tracing was shut down. It can't run in
- * jest, whose modules lack the `import()` that the exporter uses.
+ * Runs `script` in a new process with these variables, and returns its result after the tracing was shut
+ * down. It can't run in jest, whose modules lack the `import()` that the exporter uses.
  */
 async function exporting(env: Record<string, string>, script: string): Promise<string[]> {
   const program = `

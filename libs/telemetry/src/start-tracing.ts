@@ -9,8 +9,8 @@ import type { Variables } from "./unsupported-variables";
 export interface Tracing {
   readonly tracer: Tracer;
   /**
-   * Sends the recorded spans and stops, within a second. Never fails, because lost spans must not make a shutdown fail. Idempotent. Call
-   * `process.exit` afterwards: a pending export would keep the process alive.
+   * Sends the recorded spans and stops, within a second. Never fails, because lost spans must not make a
+   * shutdown fail. Idempotent. Call `process.exit` afterwards: a pending export would keep the process alive.
    */
   shutdown(): Promise<void>;
 }
@@ -19,8 +19,8 @@ export interface Tracing {
 const SHUTDOWN_TIMEOUT_MS = 1000;
 
 /**
- * Starts to export spans by OTLP if the variables ask for that. Otherwise the tracer is {@link NO_TRACER}. Call `startLog` first: its log
- * gets the warnings.
+ * Starts to export spans by OTLP if the variables ask for that. Otherwise the tracer is {@link NO_TRACER}.
+ * Call `startLog` first: its log gets the warnings.
  *
  * @param random Returns a number from 0 to below 1; replaced in tests.
  */

@@ -2,8 +2,9 @@ import type { Brand } from "@quorate/base";
 import type { Headers } from "@quorate/transport";
 
 /**
- * The trace and the span that a step belongs to, in the format of W3C Trace Context: `00-<trace id>-<span id>-<flags>`. A plain
- * string can be sent in headers and to worker threads without conversion.
+ * The trace and the span that a step belongs to, in the format of W3C Trace Context:
+ * `00-<trace id>-<span id>-<flags>`. A plain string can be sent in headers and to worker threads without
+ * conversion.
  */
 export type TraceContext = Brand<string, "TraceContext">;
 
@@ -30,7 +31,10 @@ export function parseTraceContext(text: string | undefined): TraceContext | unde
   return text !== undefined && TRACEPARENT.test(text) ? (text as TraceContext) : undefined;
 }
 
-/** Returns the context of a sampled trace in version 00, which has a fixed length. `undefined` for any other text. */
+/**
+ * Returns the context of a sampled trace in version 00, which has a fixed length. `undefined` for any other
+ * text.
+ */
 export function sampledContext(text: string | undefined): TraceContext | undefined {
   const ids = text !== undefined && isSampled(text) ? traceIdsOf(text) : undefined;
   return ids && formatTraceContext(ids);

@@ -25,8 +25,9 @@ export interface Span {
 }
 
 /**
- * Makes spans for sampled requests. For all others it only returns `undefined`, which costs almost nothing: the sampling decision
- * is made once, before the OpenTelemetry SDK is called. Contexts are passed as arguments.
+ * Makes spans for sampled requests. For all others it only returns `undefined`, which costs almost nothing:
+ * the sampling decision is made once, before the OpenTelemetry SDK is called. Contexts are passed as
+ * arguments.
  */
 export interface Tracer {
   /** False if this tracer never makes a span. */
@@ -44,7 +45,10 @@ export interface Tracer {
     attributes?: () => SpanAttributes,
     options?: SpanOptions,
   ): Span | undefined;
-  /** Starts a further span of a request; returns `undefined` if the request is not sampled. Never begins a trace. */
+  /**
+   * Starts a further span of a request; returns `undefined` if the request is not sampled. Never begins a
+   * trace.
+   */
   startSpan(
     name: string,
     parent: TraceContext | undefined,

@@ -1,4 +1,6 @@
-// Sets up the tracing SDK. The build makes a separate bundle of this file, because V8 keeps the whole text of a loaded bundle in memory, used or not. That bundle has its own copy of each module, so the state of the process is passed in as arguments.
+// Sets up the tracing SDK. The build makes a separate bundle of this file, because V8 keeps the whole text of
+// a loaded bundle in memory, used or not. That bundle has its own copy of each module, so the state of the
+// process is passed in as arguments.
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";

@@ -1,11 +1,15 @@
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** An unsupported variable: a pattern for its name after `OTEL_`, what Quorate does instead, and the values that are accepted because they ask for just that. */
+/**
+ * An unsupported variable: a pattern for its name after `OTEL_`, what Quorate does instead, and the values
+ * that are accepted because they ask for just that.
+ */
 type Unsupported = readonly [names: RegExp, instead: string, supported?: RegExp];
 
 /**
- * The variables of OpenTelemetry's specification that have no effect here, or only with some values. Other names get no warning, because
- * Kubernetes sets variables such as `OTEL_COLLECTOR_PORT` for a Service named otel-collector.
+ * The variables of OpenTelemetry's specification that have no effect here, or only with some values. Other
+ * names get no warning, because Kubernetes sets variables such as `OTEL_COLLECTOR_PORT` for a Service named
+ * otel-collector.
  */
 const UNSUPPORTED: readonly Unsupported[] = [
   [
@@ -37,7 +41,10 @@ const UNSUPPORTED: readonly Unsupported[] = [
   [/^PROFILES_EXPORTER$/, "no profiles are exported", /^none$/i],
 ];
 
-/** Returns a warning for each unsupported variable that is set. It shows the value only if the variable is an enumeration, and so holds no secret. */
+/**
+ * Returns a warning for each unsupported variable that is set. It shows the value only if the variable is an
+ * enumeration, and so holds no secret.
+ */
 export function unsupportedVariables(env: Variables): string[] {
   return Object.keys(env).flatMap((name) => {
     const value = name.startsWith("OTEL_") ? env[name]?.trim() : undefined;

@@ -1,4 +1,6 @@
-/** The version of all Quorate programs. Clients see the version of etcd that the gateway is compatible with. */
+/**
+ * The version of all Quorate programs. Clients see the version of etcd that the gateway is compatible with.
+ */
 export const QUORATE_VERSION = "0.4.0";
 
 /** The commit, which the bundler substitutes. It is undefined when the sources run unbundled. */

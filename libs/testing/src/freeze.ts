@@ -1,6 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 
-/** Sends SIGSTOP, and returns once every thread of the process has stopped. The signal alone wakes only one thread, and on a busy machine the others keep running until that one is scheduled. Systems without `/proc` get only the signal. */
+/**
+ * Sends SIGSTOP, and returns once every thread of the process has stopped. The signal alone wakes only one
+ * thread, and on a busy machine the others keep running until that one is scheduled. Systems without `/proc`
+ * get only the signal.
+ */
 export function freeze(pid: number): void {
   process.kill(pid, "SIGSTOP");
   const sleepCell = new Int32Array(new SharedArrayBuffer(4));

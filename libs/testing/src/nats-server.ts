@@ -34,8 +34,8 @@ export interface NatsServer {
 }
 
 /**
- * Starts `nats-server` on the loopback interface, and waits until it accepts clients. It is a broker as others run it, without the
- * configuration that Quorate writes.
+ * Starts `nats-server` on the loopback interface, and waits until it accepts clients. It is a broker as
+ * others run it, without the configuration that Quorate writes.
  *
  * @throws {Error} It could not be started, or ended at once. The message contains its output.
  */

@@ -1,4 +1,5 @@
-// Decodes the requests of OTLP without the SDK that wrote them. The numbers are those of the fields in opentelemetry-proto.
+// Decodes the requests of OTLP without the SDK that wrote them. The numbers are those of the fields in
+// opentelemetry-proto.
 import { ProtobufFields } from "./protobuf-fields";
 
 type Attributes = Readonly<Record<string, unknown>>;
@@ -103,7 +104,10 @@ export function decodeLogs(request: Buffer): ExportedLog[] {
   }));
 }
 
-/** Decodes the items of an export request. The requests of all signals group their items by resource, and then by scope. */
+/**
+ * Decodes the items of an export request. The requests of all signals group their items by resource, and then
+ * by scope.
+ */
 function decodeItems<Item>(
   request: Buffer,
   decode: (item: ProtobufFields, resource: Attributes) => Item,

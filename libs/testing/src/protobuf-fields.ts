@@ -1,6 +1,8 @@
 const WIRE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
-/** The fields of an encoded protobuf message, by their numbers. A missing field reads as protobuf's default. */
+/**
+ * The fields of an encoded protobuf message, by their numbers. A missing field reads as protobuf's default.
+ */
 export class ProtobufFields {
   readonly #varints = new Map<number, bigint>();
   readonly #bytes = new Map<number, Buffer[]>();

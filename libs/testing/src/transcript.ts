@@ -32,8 +32,9 @@ const SEPARATOR = "----";
 /**
  * Runs a transcript and returns it with the real output of its commands.
  *
- * A transcript consists of blocks with blank lines between them: command lines, `----`, and their output. Lines before
- * the `----` that start with `#` are comments and are kept. If all outputs are as expected, the result equals `text`.
+ * A transcript consists of blocks with blank lines between them: command lines, `----`, and their output.
+ * Lines before the `----` that start with `#` are comments and are kept. If all outputs are as expected, the
+ * result equals `text`.
  *
  * @throws {TranscriptError} The text is malformed or a command failed.
  */
@@ -56,14 +57,15 @@ export function replayTranscript(text: string, run: TranscriptRunner): string {
     }
     if (index === lines.length) throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
     replayed.push(SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
-    while (index < lines.length && lines[index] !== "") index += 1; // skips the expected output, which the real one replaces
+    // Skips the expected output, which the real one replaces.
+    while (index < lines.length && lines[index] !== "") index += 1;
   }
   return replayed.join("\n");
 }
 
 /**
- * Runs the transcript in a file, for `expect(actual).toBe(expected)`. With `UPDATE_TRANSCRIPTS=1` in the environment,
- * rewrites the file with the real output. Review the difference like code.
+ * Runs the transcript in a file, for `expect(actual).toBe(expected)`. With `UPDATE_TRANSCRIPTS=1` in the
+ * environment, rewrites the file with the real output. Review the difference like code.
  */
 export function runTranscript(
   path: string,

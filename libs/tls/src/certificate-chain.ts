@@ -14,17 +14,27 @@ const EXTENDED_KEY_USAGES = {
 const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
 const POLICY_CONSTRAINTS = "551d24";
-/** The OIDs of the extensions that may be critical: key usage, subjectAltName, basic constraints, policies and extended key usage. */
+/**
+ * The OIDs of the extensions that may be critical: key usage, subjectAltName, basic constraints, policies and
+ * extended key usage.
+ */
 const KNOWN_EXTENSIONS = new Set(["551d0f", "551d11", BASIC_CONSTRAINTS, "551d20", "551d25"]);
-/** Matches the OIDs of the accepted signature algorithms: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+/**
+ * Matches the OIDs of the accepted signature algorithms: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and
+ * Ed25519.
+ */
 const STRONG_SIGNATURE = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/;
 const RSA_BITS_MIN = 1024;
-/** The most certificates that a peer may present. No real chain has that many, and the search for a chain is quadratic. */
+/**
+ * The most certificates that a peer may present. No real chain has that many, and the search for a chain is
+ * quadratic.
+ */
 const CHAIN_LENGTH_MAX = 10;
 
 /**
- * Returns whether etcd accepts a certificate that OpenSSL has refused. Go ignores the key usage and the Netscape type of a certificate,
- * knows `anyExtendedKeyUsage`, and tries every CA that has the issuer's name. Chains with constraints on names or policies stay refused.
+ * Returns whether etcd accepts a certificate that OpenSSL has refused. Go ignores the key usage and the
+ * Netscape type of a certificate, knows `anyExtendedKeyUsage`, and tries every CA that has the issuer's name.
+ * Chains with constraints on names or policies stay refused.
  *
  * @param presented The certificates that the peer has presented, the leaf first.
  */
@@ -65,7 +75,10 @@ export function isChainAcceptedByEtcd(
   }
 }
 
-/** Whether a certificate's extended key usage allows this role. A certificate that names no usages has all of them. */
+/**
+ * Whether a certificate's extended key usage allows this role. A certificate that names no usages has all of
+ * them.
+ */
 export function hasUsage(certificate: X509Certificate, role: TlsRole): boolean {
   // Node's `keyUsage` is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;

@@ -7,11 +7,16 @@ import type { Revocations } from "./revocations";
 export interface AllowedNames {
   /** The common name must be one of these. */
   readonly commonNames?: readonly string[] | undefined;
-  /** One of these must be a DNS name or IP address in subjectAltName. A certificate for `*.example.com` matches `a.example.com`. */
+  /**
+   * One of these must be a DNS name or IP address in subjectAltName. A certificate for `*.example.com`
+   * matches `a.example.com`.
+   */
   readonly hostnames?: readonly string[] | undefined;
 }
 
-/** Returns whether a certificate has an allowed name, by etcd's rules. Without a list, every name is allowed. */
+/**
+ * Returns whether a certificate has an allowed name, by etcd's rules. Without a list, every name is allowed.
+ */
 export function hasAllowedName(
   certificate: X509Certificate,
   { commonNames, hostnames }: AllowedNames,
@@ -23,21 +28,25 @@ export function hasAllowedName(
 /**
  * Returns the revoked certificate of a chain, if there is one.
  *
- * @param presented The certificates that the peer has presented, the leaf first. As in etcd, only their serial numbers are compared.
- * @param trusted An intermediate CA among them is checked too. Otherwise its clients would get in by not sending it.
+ * @param presented The certificates that the peer has presented, the leaf first. As in etcd, only their
+ *   serial numbers are compared.
+ * @param trusted An intermediate CA among them is checked too. Otherwise its clients would get in by not
+ *   sending it.
  */
 export function findRevoked(
   presented: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   { serials, serialsByIssuer }: Revocations,
 ): X509Certificate | undefined {
-  // Roots are skipped: they can't be revoked, and many have a small serial number that another CA has used too.
+  // Roots are skipped: they can't be revoked, and many have a small serial number that another CA has used
+  // too.
   const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
   const revoked = presented.find(
     (certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)),
   );
   if (revoked !== undefined) return revoked;
-  // Extends the chain with the trusted intermediates. A loop over a `Set` also visits what is added meanwhile.
+  // Extends the chain with the trusted intermediates. A loop over a `Set` also visits what is added
+  // meanwhile.
   const chain = new Set(presented);
   for (const certificate of chain)
     for (const ca of trusted) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);

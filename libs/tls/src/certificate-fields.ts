@@ -1,7 +1,10 @@
 import type { X509Certificate } from "node:crypto";
 import { DER, DerReader } from "./der-reader";
 
-/** The fields of a certificate that Node doesn't show. Names and object identifiers are their DER in hexadecimal. */
+/**
+ * The fields of a certificate that Node doesn't show. Names and object identifiers are their DER in
+ * hexadecimal.
+ */
 export interface CertificateFields {
   readonly issuer: string;
   readonly signatureAlgorithm: string;

@@ -29,7 +29,11 @@ export interface Certificates {
   readonly ca?: string[];
 }
 
-/** Returns the content of a file. @throws {Error} It can't be read. */
+/**
+ * Returns the content of a file.
+ *
+ * @throws {Error} It can't be read.
+ */
 export type ReadFile = (path: string) => Buffer;
 
 // eslint-disable-next-line quorate/no-blocking-calls -- for the start; `TlsFileWatch` reads replaced files
@@ -59,7 +63,8 @@ const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
 
 /**
- * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections use it.
+ * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections use
+ * it.
  *
  * @throws {TlsFilesError}
  */
@@ -88,7 +93,8 @@ export function readTlsFile<Content>(
 }
 
 /**
- * Parses all PEM certificates of a file, and ignores other text. OpenSSL would skip a corrupt one, so a half written file would lock clients out.
+ * Parses all PEM certificates of a file, and ignores other text. OpenSSL would skip a corrupt one, so a half
+ * written file would lock clients out.
  *
  * @throws {Error} The file has no certificate in PEM, or a corrupt one.
  */

@@ -2,7 +2,10 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
 
-/** Returns whether subjectAltName has this host, by Go's rules. OpenSSL and Node refuse short wildcards such as `*.etcd`. */
+/**
+ * Returns whether subjectAltName has this host, by Go's rules. OpenSSL and Node refuse short wildcards such
+ * as `*.etcd`.
+ */
 export function isForHost(certificate: X509Certificate, host: string): boolean {
   // A certificate has no zone for a link-local address.
   const address = host.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, "");
@@ -14,7 +17,10 @@ export function isForHost(certificate: X509Certificate, host: string): boolean {
   return names.includes(`dns:${name}`) || names.includes(`dns:${wildcard}`);
 }
 
-/** Verifies a server's host name as the command line and the client library do. Besides subjectAltName, they accept a host in the common name, as Node does. */
+/**
+ * Verifies a server's host name as the command line and the client library do. Besides subjectAltName, they
+ * accept a host in the common name, as Node does.
+ */
 export function isForServer(certificate: X509Certificate, host: string): boolean {
   return (
     isForHost(certificate, host) || checkServerIdentity(host, certificate.toLegacyObject()) === undefined

@@ -31,7 +31,10 @@ export interface SelfSignedRequest {
 
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000;
 
-/** Makes a certificate that is valid for servers and clients, as etcd does for `--auto-tls` and `--peer-auto-tls`. */
+/**
+ * Makes a certificate that is valid for servers and clients, as etcd does for `--auto-tls` and
+ * `--peer-auto-tls`.
+ */
 export function selfSignedCertificate({ hosts, years = 1 }: SelfSignedRequest): CertificatePair {
   return issueCertificate({ hosts, uses: "both", validUntil: Date.now() + years * YEAR_MS });
 }

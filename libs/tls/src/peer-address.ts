@@ -19,8 +19,9 @@ export function hasHostNames({ subjectAltName = "" }: X509Certificate): boolean 
 }
 
 /**
- * Returns whether a peer's certificate is for the address from which it connects, by etcd's rules (`checkCertSAN`). The certificate must
- * have the address, a name that resolves to it, or the name that the address resolves to. One that names no hosts fits every address.
+ * Returns whether a peer's certificate is for the address from which it connects, by etcd's rules
+ * (`checkCertSAN`). The certificate must have the address, a name that resolves to it, or the name that the
+ * address resolves to. One that names no hosts fits every address.
  */
 export async function isForAddress(
   certificate: X509Certificate,
@@ -41,7 +42,8 @@ export async function isForAddress(
   const matchesReverseLookup = async (): Promise<boolean> => {
     const name = (await lookups.nameOf(address)).toLowerCase().replace(/\.$/, "");
     if (names.includes(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) return true;
-    // A certificate for pods often leaves out the cluster's domain, which the resolver adds: *.peers.default.svc.
+    // A certificate for pods often leaves out the cluster's domain, which the resolver adds:
+    // *.peers.default.svc.
     return await isAnyTrue(wildcardSuffixes.map((suffix) => resolvesToAddress(name.split(".")[0]! + suffix)));
   };
   return await isAnyTrue([
@@ -50,7 +52,10 @@ export async function isForAddress(
   ]);
 }
 
-/** Resolves to true as soon as one lookup does, without waiting for slower ones. A lookup that fails counts as false. */
+/**
+ * Resolves to true as soon as one lookup does, without waiting for slower ones. A lookup that fails counts as
+ * false.
+ */
 function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
     const pending = results.map(async (result) => (await result) && resolve(true));

@@ -5,7 +5,10 @@ import {
   type SecureContextOptions,
 } from "node:tls";
 
-/** Whether the TLS library has security levels. Bun has BoringSSL, which has none and throws if it is given one. */
+/**
+ * Whether the TLS library has security levels. Bun has BoringSSL, which has none and throws if it is given
+ * one.
+ */
 const HAS_SECURITY_LEVELS = process.versions["boringssl"] === undefined;
 
 /** Returns a context that accepts the CAs and key sizes that etcd accepts. */
@@ -17,7 +20,8 @@ export function createEtcdSecureContext(options: SecureContextOptions): SecureCo
     ...options,
     // Level 1 has Go's limits: RSA keys from 1024 bits on, and no signatures with SHA-1.
     ciphers: takesLevel ? `${ciphers}:@SECLEVEL=1` : ciphers,
-    // A chain may end at any trusted certificate, also an intermediate CA. Its parent and its siblings stay untrusted.
+    // A chain may end at any trusted certificate, also an intermediate CA. Its parent and its siblings stay
+    // untrusted.
     ...(ca !== undefined && { allowPartialTrustChain: true }),
   });
 }

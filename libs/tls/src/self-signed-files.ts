@@ -8,8 +8,9 @@ import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
 /**
- * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with etcd. As in etcd, they are
- * kept across restarts. They are regenerated if they are missing, unusable or expired.
+ * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with
+ * etcd. As in etcd, they are kept across restarts. They are regenerated if they are missing, unusable or
+ * expired.
  *
  * @throws {TlsFilesError} The files can't be read or written.
  */
@@ -42,7 +43,10 @@ export function hasSelfSignedFiles(directory: string): boolean {
   }
 }
 
-/** Replaces a file atomically. Several gateways may share the directory and start at the same time, so each uses its own temporary file. */
+/**
+ * Replaces a file atomically. Several gateways may share the directory and start at the same time, so each
+ * uses its own temporary file.
+ */
 function write(path: string, text: string): void {
   const temporaryPath = `${path}.${randomUUID()}`;
   try {

@@ -10,7 +10,11 @@ import {
 } from "./tls-verifier";
 
 export interface TlsDialerOptions extends TlsVerifierOptions {
-  /** How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate. With "anybody", the connection is encrypted but not verified. */
+  /**
+   * How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its
+   * common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate.
+   * With "anybody", the connection is encrypted but not verified.
+   */
   readonly expects: "member" | "server" | "any-host" | "anybody";
 }
 
@@ -39,7 +43,11 @@ export class TlsDialer {
     this.#verifier = new TlsVerifier(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
-  /** Connects to `host`, or to a path or over a socket at which `host` is expected. Write nothing before `connected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
+  /**
+   * Connects to `host`, or to a path or over a socket at which `host` is expected. Write nothing before
+   * `connected` is called. If the server's certificate is refused, the socket is destroyed with a
+   * {@link ServerRefusedError} instead.
+   */
   connect(target: Target, connected: () => void): TLSSocket {
     const socket = this.inspect(target, (refusal) => {
       if (refusal === undefined) connected();
@@ -48,7 +56,10 @@ export class TlsDialer {
     return socket;
   }
 
-  /** Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it gracefully. Write nothing to it. */
+  /**
+   * Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it
+   * gracefully. Write nothing to it.
+   */
   inspect(target: Target, onVerified: (refusal: string | undefined) => void): TLSSocket {
     const { host = "localhost" } = target;
     const socket: TLSSocket = connect(

@@ -22,7 +22,10 @@ export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }
 
-/** Detects certificates that were replaced on disk, which happens before they expire. A disk that hangs doesn't block the thread. */
+/**
+ * Detects certificates that were replaced on disk, which happens before they expire. A disk that hangs
+ * doesn't block the thread.
+ */
 export class TlsFileWatch {
   readonly #paths: readonly string[];
   #fingerprint: string;
@@ -33,7 +36,8 @@ export class TlsFileWatch {
   }
 
   /**
-   * Returns a reader of the new contents, for {@link readTlsFiles}, if the files have changed since the last call.
+   * Returns a reader of the new contents, for {@link readTlsFiles}, if the files have changed since the last
+   * call.
    *
    * @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call.
    */

@@ -68,7 +68,11 @@ const as = (name: Exclude<TestCertificateName, "authority" | "revocations">): Co
   key: readFileSync(testKey(name)),
 });
 
-/** Connects more than a second after the last client. @returns What was served, or "". */
+/**
+ * Connects more than a second after the last client.
+ *
+ * @returns What was served, or "".
+ */
 async function ask(
   options: ConnectionOptions = {},
   prepare: (socket: TLSSocket) => void = () => undefined,

@@ -15,9 +15,14 @@ import {
 } from "./tls-verifier";
 
 export interface TlsOptions extends TlsVerifierOptions {
-  /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */
+  /**
+   * Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts.
+   */
   readonly clientCertificates: boolean;
-  /** Refuses a certificate that is not valid for the address from which the peer connects. etcd does that between members. */
+  /**
+   * Refuses a certificate that is not valid for the address from which the peer connects. etcd does that
+   * between members.
+   */
   readonly checksAddress?: boolean | undefined;
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
@@ -34,7 +39,10 @@ export interface TlsDependencies extends TlsVerifierDependencies {
   readonly opened: (socket: Socket) => void;
 }
 
-/** The parts of a socket that `tls.Server` uses. That class can't be used: it drops the client's chain, and trusts only root CAs. */
+/**
+ * The parts of a socket that `tls.Server` uses. That class can't be used: it drops the client's chain, and
+ * trusts only root CAs.
+ */
 interface ServerSocket extends TLSSocket {
   readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
   secureConnecting: boolean;
@@ -46,7 +54,10 @@ interface ServerSocket extends TLSSocket {
 export const HANDSHAKE_TIMEOUT_MS = 5000;
 /** How long a refused client has to read the TLS alert that says why. */
 const ALERT_MS = 1000;
-/** The window for rate-limiting the log of refusals. Within it, each address and reason is logged once, up to `LOGGED_REFUSALS_MAX`. */
+/**
+ * The window for rate-limiting the log of refusals. Within it, each address and reason is logged once, up to
+ * `LOGGED_REFUSALS_MAX`.
+ */
 const REFUSAL_LOG_WINDOW_MS = 1000;
 const LOGGED_REFUSALS_MAX = 20;
 
@@ -64,7 +75,8 @@ export class TlsTermination {
     const { clientCertificates, files } = options;
     this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
-      // A client presents its chain only in a full handshake, and must not change it later. So renegotiation is off, and with mTLS also session tickets.
+      // A client presents its chain only in a full handshake, and must not change it later. So renegotiation
+      // is off, and with mTLS also session tickets.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -117,7 +129,8 @@ export class TlsTermination {
       deadline = startTimer(ALERT_MS, () => socket.destroy());
     });
     const open = (): void => {
-      // The connection may have been closed during the DNS lookup, because its certificate was revoked meanwhile.
+      // The connection may have been closed during the DNS lookup, because its certificate was revoked
+      // meanwhile.
       if (isDecided || socket.destroyed) return;
       isDecided = true;
       deadline.cancel();

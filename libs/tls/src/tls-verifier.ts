@@ -36,7 +36,10 @@ export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
-  /** Called when a certificate that was once accepted is revoked, after its connections were closed. It may have no open connection at that time. */
+  /**
+   * Called when a certificate that was once accepted is revoked, after its connections were closed. It may
+   * have no open connection at that time.
+   */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -59,7 +62,10 @@ export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/** How many accepted chains are remembered. That is more than members and applications use at a time. Older ones are forgotten. */
+/**
+ * How many accepted chains are remembered. That is more than members and applications use at a time. Older
+ * ones are forgotten.
+ */
 const ACCEPTED_MAX = 4096;
 const FILE_POLL_MS = 500;
 
@@ -80,7 +86,10 @@ export function lacksTrustedCa(chainError: string): boolean {
   return CHAIN_ERRORS[chainError] === UNTRUSTED;
 }
 
-/** Holds the certificates of a listener or of outgoing connections, and verifies the peer's certificate. Replaced files take effect within a second, and connections are closed when their certificate is revoked. */
+/**
+ * Holds the certificates of a listener or of outgoing connections, and verifies the peer's certificate.
+ * Replaced files take effect within a second, and connections are closed when their certificate is revoked.
+ */
 export class TlsVerifier {
   readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
   /** The chain that each open connection has presented. Empty without a CRL. */
@@ -95,7 +104,8 @@ export class TlsVerifier {
   #reportedExpiredCrl: Revocations | undefined;
 
   /**
-   * @param contextOptions Further options of the context. Without `files.trustedCa`, `ca` has the trusted CAs.
+   * @param contextOptions Further options of the context. Without `files.trustedCa`, `ca` has the trusted
+   *   CAs.
    * @throws {TlsFilesError}
    */
   constructor(
@@ -103,7 +113,8 @@ export class TlsVerifier {
     private readonly dependencies: TlsVerifierDependencies,
     private readonly contextOptions: SecureContextOptions = {},
   ) {
-    // Each group of files is reloaded separately, so that a new CRL applies even while a new key is still missing.
+    // Each group of files is reloaded separately, so that a new CRL applies even while a new key is still
+    // missing.
     const fileGroups = groupFiles(options.files);
     this.#fileGroups = fileGroups.map((files) => ({ files, watch: new TlsFileWatch(files) }));
     const secrets = fileGroups
@@ -119,13 +130,19 @@ export class TlsVerifier {
     return this.#context;
   }
 
-  /** Reloads the files that have changed. Resolves once all files that were replaced before the call are in use. */
+  /**
+   * Reloads the files that have changed. Resolves once all files that were replaced before the call are in
+   * use.
+   */
   checkFiles(): Promise<void> {
     this.#lastReload = this.#lastReload.then(() => this.#reload());
     return this.#lastReload;
   }
 
-  /** Verifies the peer's certificate chain. Call it once per socket, because Node gives the chain only to the first caller. */
+  /**
+   * Verifies the peer's certificate chain. Call it once per socket, because Node gives the chain only to the
+   * first caller.
+   */
   verify(socket: TLSSocket, peer: TlsPeer): TlsVerdict {
     const chain: X509Certificate[] = [];
     let certificate = socket.getPeerX509Certificate();
@@ -176,7 +193,10 @@ export class TlsVerifier {
       this.#acceptedChains.delete(this.#acceptedChains.keys().next().value!);
   }
 
-  /** Polls the files. The timer holds only a weak reference, so polling ends when the verifier is garbage-collected. Checks never overlap, however long they take. */
+  /**
+   * Polls the files. The timer holds only a weak reference, so polling ends when the verifier is
+   * garbage-collected. Checks never overlap, however long they take.
+   */
   static #watch(verifier: WeakRef<TlsVerifier>): void {
     setAlignedTimer(
       backgroundClock,
@@ -260,7 +280,9 @@ export function peerLogFields({ remoteAddress, remotePort }: RemoteAddress): Rem
   return { remoteAddress: unmapIpv4(remoteAddress), remotePort };
 }
 
-/** Converts an IPv4-mapped address to plain IPv4. A dual-stack socket puts `::ffff:` before an IPv4 address. */
+/**
+ * Converts an IPv4-mapped address to plain IPv4. A dual-stack socket puts `::ffff:` before an IPv4 address.
+ */
 export function unmapIpv4<Address extends string | undefined>(address: Address): Address {
   return address?.replace(/^::ffff:/, "") as Address;
 }

@@ -8,7 +8,8 @@ import { TlsTermination } from "./tls-termination";
 const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 
 /**
- * Tests a certificate against a listener or a dialer, by a real handshake in memory. Host names are not compared.
+ * Tests a certificate against a listener or a dialer, by a real handshake in memory. Host names are not
+ * compared.
  *
  * @param role The role of the certificate's owner.
  * @param verifier The CAs, revoked certificates and allowed names of the other side.

@@ -35,7 +35,10 @@ const ALGORITHMS: readonly string[] = [
 ];
 const FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
 const DEFAULT_TTL = "5m";
-/** How many verified tokens are cached until they expire. Verifying a signature takes longer than a whole request. */
+/**
+ * How many verified tokens are cached until they expire. Verifying a signature takes longer than a whole
+ * request.
+ */
 const VERIFIED_CACHE_SIZE = 10_000;
 /** The lifetime of the test token that checks whether the two keys match. */
 const TEST_TOKEN_TTL_MS = 60_000;
@@ -80,7 +83,8 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
 /**
  * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates them.
  *
- * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without that claim is accepted too, because programs that sign their own tokens don't write it.
+ * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without
+ * that claim is accepted too, because programs that sign their own tokens don't write it.
  */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;
@@ -135,7 +139,10 @@ export class JwtTokens implements TokenProvider {
     }
   }
 
-  /** Returns the value of the claim `cluster`. Clusters that began with the same flags have the same id, so a hash of the cluster's token key tells them apart. */
+  /**
+   * Returns the value of the claim `cluster`. Clusters that began with the same flags have the same id, so a
+   * hash of the cluster's token key tells them apart.
+   */
   #clusterClaim({ tokenKey }: AuthState): string {
     if (this.#keyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);

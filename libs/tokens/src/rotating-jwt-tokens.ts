@@ -7,7 +7,10 @@ import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-prov
 /** The minimum length of a rotated secret, so that a truncated file doesn't leave one that can be guessed. */
 const SECRET_BYTES_MIN = 16;
 
-/** JSON Web Tokens whose key files may be rotated. A rotation invalidates the tokens of the old key, because that key may have been stolen. */
+/**
+ * JSON Web Tokens whose key files may be rotated. A rotation invalidates the tokens of the old key, because
+ * that key may have been stolen.
+ */
 export class RotatingJwtTokens implements TokenProvider {
   readonly #initialSettings: JwtSettings;
   #tokens: JwtTokens;

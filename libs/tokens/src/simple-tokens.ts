@@ -16,7 +16,10 @@ const USES_PER_TTL = 100;
 const USE_INTERVAL_MS_MIN = 100;
 const ID_CHARACTERS = 22;
 
-/** The cache entry of a token with a valid signature. Verifying the signature for each request would take a third of the gateway's time. */
+/**
+ * The cache entry of a token with a valid signature. Verifying the signature for each request would take a
+ * third of the gateway's time.
+ */
 interface VerifiedToken {
   readonly caller: Caller;
   /** The key with which the signature was verified. */
@@ -31,8 +34,8 @@ interface VerifiedToken {
  *
  *   user (base64url) . time of issue (base 36) . `since` of the user (base 36) - cluster id (hex) . HMAC-SHA-256 (base64url)
  *
- * The key is replicated with the users, so every gateway accepts the tokens of all others, also after a restart. etcd's simple tokens are
- * known only to the members that were up when they were issued.
+ * The key is replicated with the users, so every gateway accepts the tokens of all others, also after a
+ * restart. etcd's simple tokens are known only to the members that were up when they were issued.
  */
 export class SimpleTokens implements TokenProvider {
   readonly #verified = new Map<string, VerifiedToken>();
@@ -51,7 +54,8 @@ export class SimpleTokens implements TokenProvider {
     { isSession } = { isSession: false },
   ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    // A session token gets a negative issue time, so it counts as expired at every process that remembers no use of it.
+    // A session token gets a negative issue time, so it counts as expired at every process that remembers no
+    // use of it.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [
       Buffer.from(name).toString("base64url"),
@@ -60,12 +64,16 @@ export class SimpleTokens implements TokenProvider {
     ];
     const text = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, text);
-    // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid on any clock.
+    // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid
+    // on any clock.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
     return { token: `${text}.${signature.toString("base64url")}` };
   }
 
-  /** Returns the token's user, or `undefined` if the token is not from this cluster, has expired or was revoked. */
+  /**
+   * Returns the token's user, or `undefined` if the token is not from this cluster, has expired or was
+   * revoked.
+   */
   callerOf({ tokenKey }: AuthState, token: string): Caller | undefined {
     const cached = this.#verified.get(token);
     const verified = cached?.tokenKey === tokenKey ? cached : this.#verify(tokenKey, token);

@@ -27,7 +27,10 @@ export function formatClusterId({ cluster }: Pick<TokenDependencies, "cluster">)
   return hexId(cluster?.id() ?? 0n);
 }
 
-/** A new token, or "check-only-key" if this process has only the key that verifies tokens, and can't issue any. */
+/**
+ * A new token, or "check-only-key" if this process has only the key that verifies tokens, and can't issue
+ * any.
+ */
 export type IssuedToken = { readonly token: string } | "check-only-key";
 
 /** Issues and checks the tokens of logged-in users. */
@@ -35,7 +38,9 @@ export interface TokenProvider {
   /**
    * Issues a token for a user.
    *
-   * @param options.isSession A session token expires once no gateway or fan-out remembers a use of it, as after all of them have restarted. Any other token then stays valid for its TTL from the time of its issue.
+   * @param options.isSession A session token expires once no gateway or fan-out remembers a use of it, as
+   *   after all of them have restarted. Any other token then stays valid for its TTL from the time of its
+   *   issue.
    */
   issue(
     state: AuthState,
@@ -50,7 +55,10 @@ export interface TokenProvider {
   revoke?(state: AuthState, token: string): boolean;
   /** Returns the token's user, or `undefined` if the token is invalid, has expired or was revoked. */
   callerOf(state: AuthState, token: string): Caller | undefined;
-  /** Starts the background work: exchanging the uses of simple tokens with other services, or watching key files. */
+  /**
+   * Starts the background work: exchanging the uses of simple tokens with other services, or watching key
+   * files.
+   */
   start?(): Subscription;
 }
 

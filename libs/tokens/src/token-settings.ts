@@ -6,7 +6,9 @@ import type { TokenDependencies, TokenProvider } from "./token-provider";
 
 const TTL_SECONDS_MAX = 2_000_000;
 
-/** The settings of services that verify tokens. All gateways and fan-outs of a cluster need the same values. */
+/**
+ * The settings of services that verify tokens. All gateways and fan-outs of a cluster need the same values.
+ */
 export const TOKEN_SETTINGS = {
   authToken: {
     schema: matching(/simple|jwt,.+/, "simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"),

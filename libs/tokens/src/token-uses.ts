@@ -5,15 +5,25 @@ import type { TokenCluster, TokenDependencies } from "./token-provider";
 
 const { TokenUses: Message } = quorate.internal.v1;
 
-/** How many tokens' last uses are remembered. The least recently used are forgotten first, and their TTL then counts from their issue. */
+/**
+ * How many tokens' last uses are remembered. The least recently used are forgotten first, and their TTL then
+ * counts from their issue.
+ */
 const TOKENS_MAX = 100_000;
-/** How many revoked tokens are remembered. An older one has usually expired by then, and a session token is invalid without a remembered use. */
+/**
+ * How many revoked tokens are remembered. An older one has usually expired by then, and a session token is
+ * invalid without a remembered use.
+ */
 const REVOKED_MAX = 10_000;
 /** Uses within this time are batched into one message. */
 const BATCH_MS = 20;
 const MESSAGE_USES_MAX = 2000;
 
-/** Tracks when each simple token was last used at any gateway or fan-out of the cluster, and which ones are revoked. The processes gossip about both. A lost message about a use only makes a token expire earlier. A lost revocation is sent again as soon as a process reports a use of that token. */
+/**
+ * Tracks when each simple token was last used at any gateway or fan-out of the cluster, and which ones are
+ * revoked. The processes gossip about both. A lost message about a use only makes a token expire earlier. A
+ * lost revocation is sent again as soon as a process reports a use of that token.
+ */
 export class TokenUses {
   /** The time of the last use, by token id. The least recently used token comes first. */
   readonly #usedAt = new Map<string, number>();
@@ -131,7 +141,10 @@ export class TokenUses {
       this.#timer ??= cluster.clock.setTimer(BATCH_MS, () => this.#publish(cluster));
   }
 
-  /** Publishes the pending uses and revocations. It sends ages and not times, because the clocks of the machines may differ. */
+  /**
+   * Publishes the pending uses and revocations. It sends ages and not times, because the clocks of the
+   * machines may differ.
+   */
   #publish({ transport, subjects }: TokenCluster): void {
     const now = this.dependencies.now();
     const ended = [...this.#unpublished.intersection(this.#revoked)];

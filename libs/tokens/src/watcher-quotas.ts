@@ -47,7 +47,11 @@ const PEER_TIMEOUT_MS = 5000;
 /** How long a round waits for responses. For a slower process, its last known counts are used. */
 const RESPONSE_TIMEOUT_MS = 500;
 
-/** Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it asks the others how many they have open. If two ask at once, the one with the lower id has priority. Nothing is sent while no user has such a quota. */
+/**
+ * Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it
+ * asks the others how many they have open. If two ask at once, the one with the lower id has priority.
+ * Nothing is sent while no user has such a quota.
+ */
 export class WatcherQuotas {
   readonly #peers = new Map<string, Peer>();
   #waiting = new Set<Reservation>();
@@ -95,7 +99,8 @@ export class WatcherQuotas {
   /**
    * Reserves quota for `count` more watchers of a user.
    *
-   * @param done Gets the decision, and may be called synchronously. It must open the watchers before it returns.
+   * @param done Gets the decision, and may be called synchronously. It must open the watchers before it
+   *   returns.
    * @returns A function that cancels the reservation.
    */
   reserve(user: string, count: number, done: Reservation["done"]): () => void {
@@ -149,12 +154,14 @@ export class WatcherQuotas {
       const used = totals.get(user) ?? 0;
       const fits = used + count <= limit;
       if (fits) totals.set(user, used + count);
-      // The decision is deferred if a process with watchers of this user hasn't responded. It may have just exited, and this watcher may replace one of its own. Clients don't retry a refused watch.
+      // The decision is deferred if a process with watchers of this user hasn't responded. It may have just
+      // exited, and this watcher may replace one of its own. Clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
         undecided.push(reservation);
         continue;
       }
-      // The reported usage leaves out the reservations of others beyond the limit, because those will be refused too.
+      // The reported usage leaves out the reservations of others beyond the limit, because those will be
+      // refused too.
       const reportedUsage = Math.min(used, Math.max(limit, openCounts.get(user) ?? 0));
       done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
     }

@@ -1,6 +1,6 @@
 /**
- * Measures round trips per second, with 64 requests of 200 bytes in flight. Broker, responder and requester run in
- * separate processes. Run it with `npm run bench:parts -- request`.
+ * Measures round trips per second, with 64 requests of 200 bytes in flight. Broker, responder and requester
+ * run in separate processes. Run it with `npm run bench:parts -- request`.
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -34,7 +34,11 @@ async function respond(url: string): Promise<void> {
   process.once("disconnect", () => process.exit());
 }
 
-/** Keeps `IN_FLIGHT` requests open for `durationMs`. @returns Answers per second. */
+/**
+ * Keeps `IN_FLIGHT` requests open for `durationMs`.
+ *
+ * @returns Answers per second.
+ */
 function run(transport: Transport, durationMs: number): Promise<number> {
   const payload = new Uint8Array(PAYLOAD_BYTES).fill(1);
   const started = clock.now();

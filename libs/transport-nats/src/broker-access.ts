@@ -12,8 +12,8 @@ import { expiryOfJwt, inboxTokenForJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 
 /**
- * The brokers' addresses and the credentials, as given by command line flags. Files are in PEM format, except the
- * credentials.
+ * The brokers' addresses and the credentials, as given by command line flags. Files are in PEM format, except
+ * the credentials.
  */
 export interface BrokerSettings extends BrokerTlsSettings {
   /** `nats://host:port`, or `nats://user:password@host:port`. */
@@ -40,10 +40,11 @@ const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
 const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
 
 /**
- * Reads the files that the settings name. The result is for one connection, which reads them again whenever it reconnects.
+ * Reads the files that the settings name. The result is for one connection, which reads them again whenever
+ * it reconnects.
  *
- * @throws {BrokerAccessError} A file is missing, invalid, or readable by all users, or two settings contradict each
- *   other.
+ * @throws {BrokerAccessError} A file is missing, invalid, or readable by all users, or two settings
+ *   contradict each other.
  */
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
@@ -93,7 +94,10 @@ export function inboxTokenForKey(publicKey: string): string {
   return publicKey.slice(0, LOGIN_CHARACTERS);
 }
 
-/** Returns the inbox token for a user with a password. Characters that can't be part of a subject token are percent-encoded. */
+/**
+ * Returns the inbox token for a user with a password. Characters that can't be part of a subject token are
+ * percent-encoded.
+ */
 export function inboxTokenForUser(user: string): string {
   return user.replaceAll(/[^A-Za-z0-9_-]/gu, (character) =>
     Buffer.from(character).toString("hex").replaceAll(/../g, "%$&"),
@@ -200,7 +204,10 @@ function readCredentialsFile(path: string): string {
   }
 }
 
-/** Finds the user's nkey in the content of a credentials file. An error never quotes the content, because it may be another secret. */
+/**
+ * Finds the user's nkey in the content of a credentials file. An error never quotes the content, because it
+ * may be another secret.
+ */
 function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
   const candidates = lines.length === 1 || USER_JWT.test(content) ? lines : [];

@@ -59,8 +59,8 @@ export async function fetchBrokerInfo(
 }
 
 /**
- * Counts the brokers that answer at these addresses. Several addresses may lead to the same broker. For a cluster, the
- * result is at least 2, because its other brokers may be down or have other addresses.
+ * Counts the brokers that answer at these addresses. Several addresses may lead to the same broker. For a
+ * cluster, the result is at least 2, because its other brokers may be down or have other addresses.
  *
  * @returns `undefined` if no broker answers.
  */

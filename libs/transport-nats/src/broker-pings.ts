@@ -24,10 +24,17 @@ interface PingState {
 
 const INTERVAL_MS = 500;
 const UNANSWERED_PINGS_MAX = 2;
-/** Each connection is pinged once within this many intervals. Otherwise the broker would ping it after its `ping_interval` of 2 s, and wake the process at another moment. */
+/**
+ * Each connection is pinged once within this many intervals. Otherwise the broker would ping it after its
+ * `ping_interval` of 2 s, and wake the process at another moment.
+ */
 const INTERVALS_PER_CYCLE = 3;
 
-/** Pings a broker to detect that it hangs. The `nats` library can do this too, but each connection would wake the process at moments of its own, and a member has six. The connections to one broker are pinged round-robin, until one of them misses a pong. */
+/**
+ * Pings a broker to detect that it hangs. The `nats` library can do this too, but each connection would wake
+ * the process at moments of its own, and a member has six. The connections to one broker are pinged
+ * round-robin, until one of them misses a pong.
+ */
 export class BrokerPings {
   #states: PingState[] = [];
   #timer: Timer | undefined;

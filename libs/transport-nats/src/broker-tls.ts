@@ -33,16 +33,28 @@ const TLS_FLAGS = {
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/** A broker that hasn't sent its INFO after this time may be waiting for a TLS handshake. The handshake isn't tried earlier, because other brokers log it as an error. */
+/**
+ * A broker that hasn't sent its INFO after this time may be waiting for a TLS handshake. The handshake isn't
+ * tried earlier, because other brokers log it as an error.
+ */
 const INFO_WAIT_MS = 200;
-/** The longer wait of a reconnect to brokers that used to send their INFO first. After a failure they are busy, and further handshakes add to their load. */
+/**
+ * The longer wait of a reconnect to brokers that used to send their INFO first. After a failure they are
+ * busy, and further handshakes add to their load.
+ */
 const RECONNECT_INFO_WAIT_MS = 1000;
 /** What OpenSSL reports if it gets plain text. */
 const PLAIN_TEXT = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
-/** Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the host name either. */
+/**
+ * Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the
+ * host name either.
+ */
 const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
 
-/** The TLS state of one connection to the brokers: its current certificates, and whether the handshake comes before the broker's INFO (`handshake_first`). */
+/**
+ * The TLS state of one connection to the brokers: its current certificates, and whether the handshake comes
+ * before the broker's INFO (`handshake_first`).
+ */
 export class BrokerTls {
   readonly #clientCertificate: RotatingSecret<Certificates>;
   readonly #trustedCas: RotatingSecret<Certificates>;
@@ -58,7 +70,10 @@ export class BrokerTls {
     this.#trustedCas = renewable({ trustedCa });
   }
 
-  /** @returns `undefined` if nothing asks for TLS. @throws {BrokerAccessError} */
+  /**
+   * @returns `undefined` if nothing asks for TLS.
+   * @throws {BrokerAccessError}
+   */
   static of(servers: readonly string[], settings: BrokerTlsSettings): BrokerTls | undefined {
     const { brokerTrustedCaFile: ca, brokerCertFile: certFile, brokerKeyFile: keyFile } = settings;
     if ((certFile === undefined) !== (keyFile === undefined))
@@ -116,16 +131,22 @@ export class BrokerTls {
     this.#clientCertificate.accept();
   }
 
-  /** Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a plaintext INFO on another connection can abort it. */
+  /**
+   * Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a
+   * plaintext INFO on another connection can abort it.
+   */
   async readInfoAfterHandshake(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await abortableDelay(INFO_WAIT_MS, signal);
     return readBrokerFirstLine(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
-   * Detects whether the brokers have `handshake_first`, in parallel with an attempt to connect. If only some have it, the handshake comes first: the others refuse that at once, while the opposite mistake takes a timeout.
+   * Detects whether the brokers have `handshake_first`, in parallel with an attempt to connect. If only some
+   * have it, the handshake comes first: the others refuse that at once, while the opposite mistake takes a
+   * timeout.
    *
-   * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the right one. Never rejects.
+   * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the
+   *   right one. Never rejects.
    */
   async detectHandshakeOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
     const wasHandshakeFirst = this.#isHandshakeFirst;
@@ -147,10 +168,11 @@ export class BrokerTls {
   }
 
   /**
-   * Sets the order by the first line of brokers that have answered a handshake in plain text. An ordinary broker sends an INFO. A broker with
-   * `handshake_first` sends an error if it is at `max_connections`.
+   * Sets the order by the first line of brokers that have answered a handshake in plain text. An ordinary
+   * broker sends an INFO. A broker with `handshake_first` sends an error if it is at `max_connections`.
    *
-   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses the connection of `detectHandshakeOrder`.
+   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so
+   * the broker refuses the connection of `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
     const lines = await Promise.all(
@@ -161,7 +183,10 @@ export class BrokerTls {
     else if (lines.some((line) => parseBrokerError(line) !== undefined)) this.#isHandshakeFirst = true;
   }
 
-  /** Returns the TLS context for the next attempt. An earlier certificate of this client may be tried again, but a CA that was removed is never trusted again. */
+  /**
+   * Returns the TLS context for the next attempt. An earlier certificate of this client may be tried again,
+   * but a CA that was removed is never trusted again.
+   */
   #nextContext(): SecureContext {
     if (!this.#isHandshakeFirst) this.#plainInfoCount += 1;
     this.#trustedCas.refresh();
@@ -169,7 +194,10 @@ export class BrokerTls {
   }
 }
 
-/** Waits for `ms`. Rejects when `signal` is aborted, and then leaves no timer that would keep a short program alive. */
+/**
+ * Waits for `ms`. Rejects when `signal` is aborted, and then leaves no timer that would keep a short program
+ * alive.
+ */
 function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((elapsed, reject) => {
     const timer = startTimer(ms, elapsed);
@@ -185,7 +213,10 @@ function renewable(files: CertificateFiles): RotatingSecret<Certificates> {
   return new RotatingSecret(read(), read);
 }
 
-/** Returns the check of a broker's certificate against its address. The `nats` library doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate. */
+/**
+ * Returns the check of a broker's certificate against its address. The `nats` library doesn't pass a broker's
+ * IP address to Node, so Node would look for `localhost` in the certificate.
+ */
 function identityCheck(urls: readonly string[]): typeof checkServerIdentity {
   const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
   return (host: string, presented: PeerCertificate) => {

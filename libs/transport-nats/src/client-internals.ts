@@ -5,8 +5,8 @@ import type { BrokerAddress } from "./options";
 import { reserveSplitPayloads, type PayloadParser } from "./split-payload";
 
 /**
- * Non-public parts of the `nats` package that we need. Checked when connecting. Written for version 2.29.3, which is
- * pinned: read `nats-base-client/protocol.js` again before an upgrade.
+ * Non-public parts of the `nats` package that we need. Checked when connecting. Written for version 2.29.3,
+ * which is pinned: read `nats-base-client/protocol.js` again before an upgrade.
  */
 export interface ClientInternals {
   /** True from a complete handshake until its socket ends. The public API does not tell this. */
@@ -19,29 +19,37 @@ export interface ClientInternals {
   readonly isEncrypted: boolean;
   /** Called synchronously with each status. The public iterator reports it some turns later. */
   onStatus(listener: (status: Status) => void): void;
-  /** Called with the text of each `-ERR` of the broker, before the status event. That event has only a code, which is the same for all limits. */
+  /**
+   * Called with the text of each `-ERR` of the broker, before the status event. That event has only a code,
+   * which is the same for all limits.
+   */
   onError(listener: (text: string) => void): void;
   /** Called with each ping of the broker, which the library answers without a status. */
   onPing(listener: () => void): void;
   /**
-   * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker never reads.
+   * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker
+   * never reads.
    */
   destroySocket(): void;
   /**
-   * Ends each attempt to reconnect when the next one begins. The library lets an attempt that has timed out go on. If its socket connects
-   * later and then closes, the library takes that for the loss of the working connection, and opens a second one beside it. Messages then
-   * arrive twice, and the bytes of both sockets get mixed.
+   * Ends each attempt to reconnect when the next one begins. The library lets an attempt that has timed out
+   * go on. If its socket connects later and then closes, the library takes that for the loss of the working
+   * connection, and opens a second one beside it. Messages then arrive twice, and the bytes of both sockets
+   * get mixed.
    */
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /** Sets the TLS server name of the brokers that were learned by gossip. The library knows that name only if it has connected by it. */
+  /**
+   * Sets the TLS server name of the brokers that were learned by gossip. The library knows that name only if
+   * it has connected by it.
+   */
   setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
   /**
-   * Keeps reconnecting after the system clock was set back. The library waits some time after its last attempt,
-   * measured with the system clock. So it would wait for as long as the clock was set back.
+   * Keeps reconnecting after the system clock was set back. The library waits some time after its last
+   * attempt, measured with the system clock. So it would wait for as long as the clock was set back.
    */
   ignoreClockChanges(): void;
   /** Ends a connection whose broker doesn't answer, and connects again. It tries that broker last. */
@@ -97,7 +105,9 @@ interface Protocol {
   readonly options: { ignoreAuthErrorAbort?: boolean; reconnectDelayHandler: () => number };
 }
 
-/** @throws {TransportConfigurationError} The installed version of the library differs from the expected one. */
+/**
+ * @throws {TransportConfigurationError} The installed version of the library differs from the expected one.
+ */
 export function internalsOf(connection: NatsConnection): ClientInternals {
   const { protocol } = connection as NatsConnection & { readonly protocol?: Partial<Protocol> };
   if (!isProtocol(protocol)) {
@@ -169,7 +179,8 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       };
     },
     closeStaleConnection: () => {
-      // The library goes through its list in turn, but begins its first reconnect with the broker that it has.
+      // The library goes through its list in turn, but begins its first reconnect with the broker that it
+      // has.
       const servers = protocol.servers.getServers();
       if (servers[0] === protocol.servers.getCurrentServer()) servers.push(servers.shift()!);
       protocol.disconnect();
@@ -222,7 +233,10 @@ interface EndpointStats {
   countError(error: Error): void;
 }
 
-/** Returns the statistics of a service's endpoint. The library itself counts only the errors that a handler throws, but our handlers respond asynchronously. */
+/**
+ * Returns the statistics of a service's endpoint. The library itself counts only the errors that a handler
+ * throws, but our handlers respond asynchronously.
+ */
 export function endpointStatsOf(service: Service, endpoint: string): EndpointStats | undefined {
   const { handlers } = service as Service & {
     readonly handlers?: readonly { readonly name: string; readonly stats: EndpointStats }[];
@@ -234,7 +248,10 @@ interface DiscoveryHandler {
   readonly sub: { callback: (error: Error | null, message: Msg) => void };
 }
 
-/** Filters the discovery requests (`$SRV.*`) to which a service responds. The library would respond to any reply subject. */
+/**
+ * Filters the discovery requests (`$SRV.*`) to which a service responds. The library would respond to any
+ * reply subject.
+ */
 export function guardDiscovery(service: Service, accepts: (request: Msg) => boolean): void {
   for (const { sub } of (service as Service & { readonly internal: readonly DiscoveryHandler[] }).internal) {
     const respond = sub.callback;
@@ -251,10 +268,12 @@ interface RawMessage {
 }
 
 /**
- * Returns the headers as bytes. The library only gives them decoded, by a parser that isn't safe for untrusted input.
+ * Returns the headers as bytes. The library only gives them decoded, by a parser that isn't safe for
+ * untrusted input.
  */
 export function rawHeaderBlock(message: Msg): Uint8Array | undefined {
-  const { msg = message } = message as { readonly msg?: Msg }; // an endpoint of a service gets a wrapped message
+  // An endpoint of a service gets a wrapped message.
+  const { msg = message } = message as { readonly msg?: Msg };
   const { _msg, _rdata } = msg as unknown as RawMessage;
   return _msg.hdr > -1 ? _rdata.subarray(0, _msg.hdr) : undefined;
 }

@@ -14,21 +14,21 @@ export interface ConnectRetryOptions {
   /** Milliseconds after which no new round over all brokers starts; 0 means one round. */
   readonly waitMs: number;
   /**
-   * Gets a warning after each failed round, some seconds apart. Later it gets the broker's notices, as long as the
-   * connection exists.
+   * Gets a warning after each failed round, some seconds apart. Later it gets the broker's notices, as long
+   * as the connection exists.
    */
   readonly logger: { warn(message: string, fields: Readonly<Record<string, unknown>>): void };
   /**
-   * Called when the broker later denies something in `needs`, so that the process can't work any more. May be called
-   * several times.
+   * Called when the broker later denies something in `needs`, so that the process can't work any more. May be
+   * called several times.
    */
   readonly denied?: (error: BrokerDeniedError) => void;
 }
 
 /**
- * Connects like `NatsTransport.connect`, but keeps trying while no broker answers, because services and brokers may
- * start in any order. Then checks that the broker allows this process to publish what it needs. Permissions belong to
- * the user, so they are the same for all connections of the process.
+ * Connects like `NatsTransport.connect`, but keeps trying while no broker answers, because services and
+ * brokers may start in any order. Then checks that the broker allows this process to publish what it needs.
+ * Permissions belong to the user, so they are the same for all connections of the process.
  *
  * @throws {BrokerUnreachableError} No broker answered within `waitMs`.
  * @throws {BrokerRefusedError} The login was refused. Thrown at once, because waiting doesn't help.
@@ -47,7 +47,8 @@ export async function connectWithRetry(
   const monitoredOptions = { ...options, onNotice: monitor.onNotice };
   for (;;) {
     try {
-      // The last round keeps its full time limit, because the same limit applies to all later attempts to reconnect.
+      // The last round keeps its full time limit, because the same limit applies to all later attempts to
+      // reconnect.
       const transport = await NatsTransport.connect(monitoredOptions, dependencies);
       await monitor.probe(transport);
       monitor.denied = denied;
@@ -89,7 +90,10 @@ class PermissionMonitor {
     else this.denied?.(error);
   };
 
-  /** Publishes to the probe subjects, and throws if one is denied. The broker reports a denial before it answers the `flush` that follows. */
+  /**
+   * Publishes to the probe subjects, and throws if one is denied. The broker reports a denial before it
+   * answers the `flush` that follows.
+   */
   async probe(transport: Transport): Promise<void> {
     if (this.needs === undefined) return;
     this.#denialsDuringProbe = [];
@@ -119,14 +123,17 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
-/** Matches the subscription for responses. After the credentials were renewed, it may be that of another user than `needs` names. */
+/**
+ * Matches the subscription for responses. After the credentials were renewed, it may be that of another user
+ * than `needs` names.
+ */
 const OWN_INBOX = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;
 
 /**
- * True if the process can't work without the denied permission. Other denials must not stop it: a requester chooses
- * the reply subject, and could name one where this process may not publish.
+ * True if the process can't work without the denied permission. Other denials must not stop it: a requester
+ * chooses the reply subject, and could name one where this process may not publish.
  */
 export function isNeeded({ operation, subject }: Denial, needs: BrokerNeeds): boolean {
   const covers = (patterns: readonly string[]): boolean =>

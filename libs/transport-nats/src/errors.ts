@@ -1,7 +1,10 @@
 import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerTlsError } from "./tls-advice";
 
-/** A broker answers but doesn't keep the connection, as at `max_connections`. It is the cause of a {@link BrokerUnreachableError}. */
+/**
+ * A broker answers but doesn't keep the connection, as at `max_connections`. It is the cause of a
+ * {@link BrokerUnreachableError}.
+ */
 export class BrokerClosedError extends Error {
   override readonly name = "BrokerClosedError";
   readonly code = "broker-closed";

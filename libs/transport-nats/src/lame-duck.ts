@@ -8,11 +8,12 @@ export interface LameDuckOptions {
 }
 
 /**
- * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would close the connections
- * itself, one by one, but without time for last messages. The client library only reports the mode. Such a broker
- * accepts no new connections, so the library reconnects to another one.
+ * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would close the
+ * connections itself, one by one, but without time for last messages. The client library only reports the
+ * mode. Such a broker accepts no new connections, so the library reconnects to another one.
  *
- * @param broker `flush` sends pending messages; `leave` closes the connection, after which the library reconnects.
+ * @param broker `flush` sends pending messages; `leave` closes the connection, after which the library
+ *   reconnects.
  */
 export async function leaveLameDuck(
   { beforeMove, withinMs }: LameDuckOptions,

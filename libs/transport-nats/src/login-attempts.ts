@@ -15,14 +15,23 @@ import {
   type NatsTransportOptions,
 } from "./options";
 
-/** This many refused logins are no reason to slow down or to warn. A broker that reloads refuses everybody, and two secrets may be tried. */
+/**
+ * This many refused logins are no reason to slow down or to warn. A broker that reloads refuses everybody,
+ * and two secrets may be tried.
+ */
 const TOLERATED_REFUSALS = 3;
 /** The shortest time between attempts after more refusals than that. The broker logs each refusal. */
 const REFUSED_WAIT_MS = 500;
-/** The shortest time between two checks of the credential files or of the brokers' handshake order, apart from the attempts themselves. */
+/**
+ * The shortest time between two checks of the credential files or of the brokers' handshake order, apart from
+ * the attempts themselves.
+ */
 const RECHECK_INTERVAL_MS = 1000;
 
-/** Tracks the login attempts of one connection. It records which credentials have worked, and reports to the connection's owner why logins fail. */
+/**
+ * Tracks the login attempts of one connection. It records which credentials have worked, and reports to the
+ * connection's owner why logins fail.
+ */
 export class LoginAttempts {
   /** Called during each login, once the user is chosen. The library hasn't repeated its subscriptions yet. */
   onAttempt: () => void = () => {};
@@ -113,7 +122,10 @@ export class LoginAttempts {
     return this.#tryStartRecheck() && this.options.credentialsFile?.refresh() === true;
   }
 
-  /** True if the first attempt uses the wrong order of TLS handshake and INFO. See `BrokerTls.detectHandshakeOrder`. */
+  /**
+   * True if the first attempt uses the wrong order of TLS handshake and INFO. See
+   * `BrokerTls.detectHandshakeOrder`.
+   */
   async hasWrongHandshakeOrder(): Promise<boolean> {
     const { tls, first } = this.options;
     return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#detectHandshakeOrder(false);

@@ -43,10 +43,10 @@ export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses
 /**
  * Implements {@link BrokerLink} with the `nats` package.
  *
- * - Nothing is given to the library while it is disconnected: it would keep some of it and send it after reconnecting.
- *   Unsent messages are discarded when the connection breaks.
- * - It uses callbacks only, no iterators. An exception in a handler must not pass through the library: its reader
- *   would stop for good while the connection seems to work. So such an exception ends the process.
+ * - Nothing is given to the library while it is disconnected: it would keep some of it and send it after
+ *   reconnecting. Unsent messages are discarded when the connection breaks.
+ * - It uses callbacks only, no iterators. An exception in a handler must not pass through the library: its
+ *   reader would stop for good while the connection seems to work. So such an exception ends the process.
  */
 export class NatsLink implements BrokerLink {
   inbox: string;
@@ -154,8 +154,9 @@ export class NatsLink implements BrokerLink {
         ...(reply === undefined ? {} : { reply }),
         ...(headers === undefined ? {} : { headers: toNatsHeaders(headers) }),
       };
-      // The library keeps a reference to the payload until it flushes at the end of the turn. So small payloads are
-      // copied (into a pooled buffer), and a large one is flushed at once, which copies it anyway.
+      // The library keeps a reference to the payload until it flushes at the end of the turn. So small
+      // payloads are copied (into a pooled buffer), and a large one is flushed at once, which copies it
+      // anyway.
       const isLarge = payload.length >= LARGE_BYTES;
       this.#connection.publish(subject, isLarge ? payload : Buffer.from(payload), options);
       if (isLarge) this.#internals.flushNow();
@@ -233,7 +234,10 @@ export class NatsLink implements BrokerLink {
     return this.#closing !== undefined || this.#status === "closed";
   }
 
-  /** Leaves a broker that is in lame duck mode. If there is no other broker, the link stays connected as long as possible. */
+  /**
+   * Leaves a broker that is in lame duck mode. If there is no other broker, the link stays connected as long
+   * as possible.
+   */
   #leaveLameDuckBroker(): void {
     if (this.#isLeavingBroker || this.#internals.servers.length < 2) return;
     this.#isLeavingBroker = true;
@@ -242,7 +246,8 @@ export class NatsLink implements BrokerLink {
       flush: () => this.flush(),
       leave: () => {
         this.#isLeavingBroker = false;
-        // The broker may have closed the connection meanwhile, and the library may have reconnected elsewhere.
+        // The broker may have closed the connection meanwhile, and the library may have reconnected
+        // elsewhere.
         const isStillConnected = this.connected && this.#connection.getServer() === lameDuckServer;
         if (isStillConnected && this.#closing === undefined) this.#internals.destroySocket();
       },

@@ -7,8 +7,8 @@ import { readHeaderBlock, type HeaderBlock } from "./header-block";
 const NO_RESPONDERS_STATUS = 503;
 
 /**
- * A received message as {@link LinkMessage}. Headers are decoded only when they are read, because most responses need
- * only the payload.
+ * A received message as {@link LinkMessage}. Headers are decoded only when they are read, because most
+ * responses need only the payload.
  */
 export class NatsMessage implements LinkMessage {
   #block: HeaderBlock | undefined;
@@ -43,7 +43,10 @@ export class NatsMessage implements LinkMessage {
   }
 }
 
-/** Converts headers to those of the `nats` package. They encode themselves, so connections of that package's successor accept them too. */
+/**
+ * Converts headers to those of the `nats` package. They encode themselves, so connections of that package's
+ * successor accept them too.
+ */
 export function toNatsHeaders(headers: Headers): MsgHdrs {
   const result = newHeaders();
   for (const [name, value] of Object.entries(headers)) result.set(name, value);

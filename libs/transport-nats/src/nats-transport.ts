@@ -28,8 +28,8 @@ export interface NatsTransportDependencies {
 /** {@link Transport} on a NATS broker. */
 export const NatsTransport = {
   /**
-   * Connects to one of the brokers. Tries all of them until `connectTimeoutMs` is over. Later the transport reconnects
-   * by itself, without end.
+   * Connects to one of the brokers. Tries all of them until `connectTimeoutMs` is over. Later the transport
+   * reconnects by itself, without end.
    *
    * @throws {BrokerUnreachableError} No broker answered in time.
    * @throws {BrokerRefusedError} Brokers refused the login twice.
@@ -94,7 +94,11 @@ function describeBroker(connection: NatsConnection): ReturnType<NonNullable<Tran
   return info && { name: info.server_name, version: info.version, address: connection.getServer() };
 }
 
-/** Connects and logs in, for a connection that needs no transport. @throws As `NatsTransport.connect` does. */
+/**
+ * Connects and logs in, for a connection that needs no transport.
+ *
+ * @throws As `NatsTransport.connect` does.
+ */
 export async function dial(
   options: NatsTransportOptions,
   clock: Clock,
@@ -146,13 +150,19 @@ export async function dial(
   }
 }
 
-/** Asks the brokers whether they refuse connections. During a first connect, the library reports a timeout instead of a broker's refusal. */
+/**
+ * Asks the brokers whether they refuse connections. During a first connect, the library reports a timeout
+ * instead of a broker's refusal.
+ */
 async function findRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
   const text = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
   return text === undefined ? undefined : new BrokerClosedError(text);
 }
 
-/** Rejects if `result` takes longer than `limitMs`. The library limits neither the time of a DNS lookup nor the total time of its attempts. */
+/**
+ * Rejects if `result` takes longer than `limitMs`. The library limits neither the time of a DNS lookup nor
+ * the total time of its attempts.
+ */
 async function withTimeLimit<T>(limitMs: number, result: Promise<T>, clock: Clock): Promise<T> {
   let timer: Timer | undefined;
   const timeout = new Promise<never>((_resolve, reject) => {

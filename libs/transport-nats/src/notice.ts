@@ -1,4 +1,6 @@
-/** Events for the operator or owner of a transport, besides changes of its status. They never answer a call. */
+/**
+ * Events for the operator or owner of a transport, besides changes of its status. They never answer a call.
+ */
 export type TransportNotice =
   /** The broker will stop soon and then close the connection. Move work elsewhere. */
   | { readonly kind: "lame-duck"; readonly server: string }
@@ -15,8 +17,8 @@ export type TransportNotice =
   /** The broker doesn't answer pings, so the connection is closed. */
   | { readonly kind: "stale-connection"; readonly server: string }
   /**
-   * The payload limit of a broker is too small. It was found after a reconnect. Large messages to this broker are
-   * dropped.
+   * The payload limit of a broker is too small. It was found after a reconnect. Large messages to this broker
+   * are dropped.
    */
   | { readonly kind: "payload-limit"; readonly maxPayload: number; readonly needed: number }
   /** The client library refused to send a message, for example because of an invalid subject or header. */

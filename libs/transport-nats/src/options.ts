@@ -6,7 +6,11 @@ import type { TransportNotice } from "./notice";
 
 /** A file of credentials that may be replaced while the connection exists. */
 export interface CredentialsFile {
-  /** Reads the file. @returns True if it has a new secret. */
+  /**
+   * Reads the file.
+   *
+   * @returns True if it has a new secret.
+   */
   refresh(): boolean;
   /** Records that the last login has succeeded. */
   accept(): void;
@@ -23,7 +27,10 @@ export interface BrokerAddress {
   readonly address: string;
   /** The name that its certificate must have, if the address has none. */
   readonly tlsName: string;
-  /** Set if the broker's INFO has just been read. The connection then needn't probe the brokers for `handshake_first`. */
+  /**
+   * Set if the broker's INFO has just been read. The connection then needn't probe the brokers for
+   * `handshake_first`.
+   */
   readonly isHandshakeFirst?: boolean;
 }
 
@@ -44,7 +51,9 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** The file that `authenticator` reads. */
   readonly credentialsFile?: CredentialsFile;
   readonly tls?: BrokerTls;
-  /** The prefix of the private reply subjects. The user needs permission for `<prefix>.>`. Default `_INBOX`. */
+  /**
+   * The prefix of the private reply subjects. The user needs permission for `<prefix>.>`. Default `_INBOX`.
+   */
   readonly inboxPrefix?: string;
   /** The beginning of the inbox's name, which follows the prefix. Default: none. */
   readonly inboxTag?: string;
@@ -53,8 +62,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** The number of unanswered pings after which the connection is closed, at the next ping. Default 2. */
   readonly pingOutMax?: number;
   /**
-   * Milliseconds between attempts to reconnect, plus a random time of up to the same length. Attempts never end.
-   * Default 50.
+   * Milliseconds between attempts to reconnect, plus a random time of up to the same length. Attempts never
+   * end. Default 50.
    */
   readonly reconnectWaitMs?: number;
   /** The timeout of `connect`, and of each later attempt to reconnect, in milliseconds. Default 2000. */
@@ -62,15 +71,18 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** The maximum time for unfinished work when closing, in milliseconds. Default 1000. */
   readonly drainTimeoutMs?: number;
   /**
-   * Called when the broker enters lame-duck mode and there is another one. The old connection still works until this
-   * ends. Default: does nothing.
+   * Called when the broker enters lame-duck mode and there is another one. The old connection still works
+   * until this ends. Default: does nothing.
    */
   readonly beforeMove?: () => Promise<void>;
   /** The maximum time for `beforeMove` and for sending pending messages, in milliseconds. Default 1000. */
   readonly moveWithinMs?: number;
   /** Gets the brokers that the connection knows, at first and after each announcement. Must not throw. */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
-  /** Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without a quorum doesn't disconnect it either. */
+  /**
+   * Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker
+   * itself, so a member without a quorum doesn't disconnect it either.
+   */
   readonly onUnresponsive?: (() => void) | undefined;
   /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
   readonly inboxPrefixFromInfo?: ((info: ServerInfo | undefined) => string) | undefined;
@@ -104,7 +116,10 @@ export function reconnectWaitMsOf(options: NatsTransportOptions): number {
   return options.reconnectWaitMs ?? 50;
 }
 
-/** Sets every relevant option of the library, because its defaults (2 minutes of silence, 10 attempts) don't fit. */
+/**
+ * Sets every relevant option of the library, because its defaults (2 minutes of silence, 10 attempts) don't
+ * fit.
+ */
 export function connectionOptions(options: NatsTransportOptions): ConnectionOptions {
   return {
     servers: options.first === undefined ? [...options.servers] : [options.first.url],

@@ -1,4 +1,6 @@
-// A broker's INFO doesn't contain its `ping_interval`, and a service can't observe it, because a broker doesn't ping a client that sends something. So this file opens a connection that only answers pings, and measures the time between the first two.
+// A broker's INFO doesn't contain its `ping_interval`, and a service can't observe it, because a broker
+// doesn't ping a client that sends something. So this file opens a connection that only answers pings, and
+// measures the time between the first two.
 import type { Clock, Timer } from "@quorate/base";
 import { Events } from "nats";
 import { internalsOf } from "./client-internals";
@@ -19,7 +21,8 @@ export interface PingInterval {
 }
 
 /**
- * Measures the ping interval of the broker at the one address in `options.servers`. It takes up to 3.4 s longer than `intervalMsMax`.
+ * Measures the ping interval of the broker at the one address in `options.servers`. It takes up to 3.4 s
+ * longer than `intervalMsMax`.
  *
  * @returns `undefined` if the connection has ended too early.
  * @throws As `NatsTransport.connect` does.

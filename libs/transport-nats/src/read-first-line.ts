@@ -10,9 +10,14 @@ const DEFAULT_PORT = 4222;
 export interface FirstLineOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** If set, the connection begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plaintext INFO proves nothing either. */
+  /**
+   * If set, the connection begins with a TLS handshake. The broker's certificate isn't checked: no secret is
+   * sent, and a plaintext INFO proves nothing either.
+   */
   readonly secureContext?: SecureContext;
-  /** Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself. */
+  /**
+   * Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself.
+   */
   readonly skipsInfo?: boolean;
   /** Runs after the line was read, before the connection is closed. Must not reject. */
   readonly beforeClose?: (line: string, socket: Socket) => Promise<void>;
@@ -67,7 +72,10 @@ export function parseBrokerError(line: string): string | undefined {
 /** Longest wait for a handshake whose result nobody needs. */
 const HANDSHAKE_MS = 1000;
 
-/** Completes the TLS handshake that an INFO has demanded, and closes. A broker logs an error for a client that disconnects before it. */
+/**
+ * Completes the TLS handshake that an INFO has demanded, and closes. A broker logs an error for a client that
+ * disconnects before it.
+ */
 export async function closeAfterHandshake(
   socket: Socket,
   secureContext: SecureContext | undefined,

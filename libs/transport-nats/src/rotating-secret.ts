@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@quorate/base";
 
-/** A secret that is read from files which may be rotated. Each attempt to connect reads them again. Nothing watches them: a broker closes a connection whose secret is no longer valid, and closing it earlier would only fail more requests. */
+/**
+ * A secret that is read from files which may be rotated. Each attempt to connect reads them again. Nothing
+ * watches them: a broker closes a connection whose secret is no longer valid, and closing it earlier would
+ * only fail more requests.
+ */
 export class RotatingSecret<Secret> {
   /** Why the files couldn't be used at the last reading. */
   problem: string | undefined;
@@ -31,7 +35,11 @@ export class RotatingSecret<Secret> {
     return this.#offered;
   }
 
-  /** Reads the files. @returns True if they have a new, valid secret. */
+  /**
+   * Reads the files.
+   *
+   * @returns True if they have a new, valid secret.
+   */
   refresh(): boolean {
     try {
       const secret = this.read();
@@ -46,10 +54,14 @@ export class RotatingSecret<Secret> {
     }
   }
 
-  /** Returns the secret for an attempt: first the newest, then the last accepted one, because the brokers may not know the newest yet. */
+  /**
+   * Returns the secret for an attempt: first the newest, then the last accepted one, because the brokers may
+   * not know the newest yet.
+   */
   offer(): Secret {
     this.refresh();
-    // Brokers are tried round-robin. If secrets were too, each broker might always get the one that it refuses.
+    // Brokers are tried round-robin. If secrets were too, each broker might always get the one that it
+    // refuses.
     const takesNewest = this.#attempts < 2 ? this.#attempts === 0 : Math.random() < 0.5;
     this.#attempts += 1;
     this.#offered = takesNewest ? this.#newest : this.#accepted;

@@ -10,7 +10,11 @@ export class BrokerTlsError extends Error {
   readonly code = "broker-tls";
 }
 
-/** Explains the failure of an attempt to connect. @returns `undefined` if TLS isn't known to be the reason. */
+/**
+ * Explains the failure of an attempt to connect.
+ *
+ * @returns `undefined` if TLS isn't known to be the reason.
+ */
 export function toTlsError(cause: unknown): BrokerTlsError | undefined {
   const { code, message } = cause as { readonly code?: unknown; readonly message?: unknown };
   const advice = adviceFor(typeof code === "string" ? code : "", message);
@@ -24,7 +28,10 @@ export class NoResponseError extends Error {
   }
 }
 
-/** Adds likely causes to a timeout or a closed connection. With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
+/**
+ * Adds likely causes to a timeout or a closed connection. With TLS 1.3 a broker refuses a certificate after
+ * the handshake. The library misses that, and waits until its timeout.
+ */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
@@ -38,7 +45,10 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     : cause;
 }
 
-/** A broker closes a connection on which no handshake arrives. The library reports that as a refusal, but without the system's error code. */
+/**
+ * A broker closes a connection on which no handshake arrives. The library reports that as a refusal, but
+ * without the system's error code.
+ */
 function wasClosedWithoutResponse(cause: unknown): boolean {
   if (!(cause instanceof NatsError) || cause.code !== ErrorCode.ConnectionRefused) return false;
   return cause.chainedError !== undefined && !("code" in cause.chainedError);

@@ -9,9 +9,12 @@ interface UserClaims {
 }
 
 /**
- * Returns the subject token of a user's inboxes. A JWT can name one, so that permissions and exports stay the same when the user gets a new key. The name grants nothing: the broker still decides who may subscribe there.
+ * Returns the subject token of a user's inboxes. A JWT can name one, so that permissions and exports stay the
+ * same when the user gets a new key. The name grants nothing: the broker still decides who may subscribe
+ * there.
  *
- * @param keyToken The token that is derived from the user's key. Without a tag it is kept wherever the permissions allow it, because exports may name it.
+ * @param keyToken The token that is derived from the user's key. Without a tag it is kept wherever the
+ *   permissions allow it, because exports may name it.
  */
 export function inboxTokenForJwt(jwt: string, keyToken: string): string {
   const { nats } = decodeClaims(jwt);
@@ -31,7 +34,10 @@ export function expiryOfJwt(jwt: string): number | undefined {
   return typeof exp === "number" && exp > 0 ? exp * 1000 : undefined;
 }
 
-/** Decodes the claims of a JWT. Only the broker validates a JWT, so one that can't be decoded just has no claims here. */
+/**
+ * Decodes the claims of a JWT. Only the broker validates a JWT, so one that can't be decoded just has no
+ * claims here.
+ */
 function decodeClaims(jwt: string): UserClaims {
   try {
     return (JSON.parse(Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString()) ?? {}) as UserClaims;

@@ -9,8 +9,8 @@ const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const SEED_BYTES = 36;
 
 /**
- * A broker user's credential: an nkey, which is an encoded Ed25519 key. The signatures of the nkeys package are plain
- * JavaScript. They block the process for a tenth of a second or more on each connection.
+ * A broker user's credential: an nkey, which is an encoded Ed25519 key. The signatures of the nkeys package
+ * are plain JavaScript. They block the process for a tenth of a second or more on each connection.
  */
 export class UserKey {
   /** Identifies the user to the broker. */

@@ -10,13 +10,14 @@ import type {
 } from "./transport";
 
 /**
- * A client's connection to a broker, as each implementation provides it. It carries single messages within the
- * broker's payload limit. `TransportCore` adds requests and fragments, once for all implementations.
+ * A client's connection to a broker, as each implementation provides it. It carries single messages within
+ * the broker's payload limit. `TransportCore` adds requests and fragments, once for all implementations.
  */
 export interface BrokerLink {
   /**
-   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses
-   * it. It changes if the link logs in as another user. The link then reports "disconnected" once more.
+   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other
+   * client uses it. It changes if the link logs in as another user. The link then reports "disconnected" once
+   * more.
    */
   readonly inbox: string;
   readonly connected: boolean;
@@ -29,7 +30,8 @@ export interface BrokerLink {
    * Registers the link's listeners. It is called once, before anything else.
    *
    * @param statusChanged Called synchronously on each change of the connection.
-   * @param onRespondersLost Called if the path of the messages to these subjects has broken, so that requests may get no response.
+   * @param onRespondersLost Called if the path of the messages to these subjects has broken, so that requests
+   *   may get no response.
    */
   attach(
     statusChanged: (status: TransportStatus) => void,
@@ -37,12 +39,17 @@ export interface BrokerLink {
   ): void;
   /** True if messages to `subject` don't go through the broker at the moment. */
   isDirect?(subject: string): boolean;
-  /** True if a message of this size can go to `subject` without fragmentation, although it is above the broker's limit. */
+  /**
+   * True if a message of this size can go to `subject` without fragmentation, although it is above the
+   * broker's limit.
+   */
   canSendUnfragmented?(subject: string, bytes: number): boolean;
   /** The bytes that wait in this process for the client that receives `subject`. */
   unreadBytes?(subject: string): number;
   /**
-   * Copies `payload` if it keeps it, unless it is `lasting`. @returns False if the message was certainly dropped. It is
+   * Copies `payload` if it keeps it, unless it is `lasting`.
+   *
+   * @returns False if the message was certainly dropped. It is
    * never sent later.
    */
   send(
@@ -52,7 +59,11 @@ export interface BrokerLink {
     headers: Headers | undefined,
     lasting?: boolean,
   ): boolean;
-  /** Sends a parcel to a receiver in this process. @returns False if there is none, so that the parcel must be encoded. */
+  /**
+   * Sends a parcel to a receiver in this process.
+   *
+   * @returns False if there is none, so that the parcel must be encoded.
+   */
   sendParcel?(
     subject: string,
     parcel: Parcel,
@@ -94,7 +105,10 @@ export interface LinkMessage extends InboundMessage {
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
   readonly endpoints: readonly LinkEndpoint[];
-  /** Decides whether a discovery request, to which the link responds itself, may use this reply subject. See `TransportCoreOptions`. */
+  /**
+   * Decides whether a discovery request, to which the link responds itself, may use this reply subject. See
+   * `TransportCoreOptions`.
+   */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -103,13 +117,18 @@ export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler" | "instanc
 }
 
 export interface LinkServiceHandle extends ServiceHandle {
-  /** Runs `handle`, and counts it as a request that has reached the endpoint of this name without the broker. */
+  /**
+   * Runs `handle`, and counts it as a request that has reached the endpoint of this name without the broker.
+   */
   countRequest(endpoint: string, handle: () => void): void;
   /** Counts a failed request to the endpoint of this name. */
   countError(endpoint: string, why: string): void;
 }
 
-/** The base class of a link that wraps another one, to send some messages on another path. It delegates everything except `send` to the wrapped link. */
+/**
+ * The base class of a link that wraps another one, to send some messages on another path. It delegates
+ * everything except `send` to the wrapped link.
+ */
 export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
   protected constructor(protected readonly link: BrokerLink) {}
 

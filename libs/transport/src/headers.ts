@@ -26,10 +26,18 @@ const TAKES_PARTS_HEADER = "Quorate-Takes-Parts";
 /** The header of a request whose sender can reassemble a fragmented response. */
 export const TAKES_PARTS: Headers = { [TAKES_PARTS_HEADER]: "true" };
 
-/** Matches the reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`, and the number of the request. A service has a tag before its id. Other NATS clients have such an id, or one for each request, in the last two tokens. */
+/**
+ * Matches the reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`,
+ * and the number of the request. A service has a tag before its id. Other NATS clients have such an id, or
+ * one for each request, in the last two tokens.
+ */
 const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
-/** True if the sender of a request can reassemble a fragmented response. To any other client, each part would look like a complete response. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too. */
+/**
+ * True if the sender of a request can reassemble a fragmented response. To any other client, each part would
+ * look like a complete response. The client library of 0.4.0 opens watches without the header, so the reply
+ * subject of its transport counts too.
+ */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (
     (reply !== undefined && REPLY_OF_TRANSPORT.test(reply)) ||
@@ -50,7 +58,10 @@ export interface ServiceError {
   readonly details?: string | undefined;
 }
 
-/** The error for a request for which there is no memory. It has etcd's message, and gRPC's code RESOURCE_EXHAUSTED. */
+/**
+ * The error for a request for which there is no memory. It has etcd's message, and gRPC's code
+ * RESOURCE_EXHAUSTED.
+ */
 export const NO_MEMORY_ERROR: ServiceError = {
   code: 8,
   message: "etcdserver: too many requests",

@@ -25,7 +25,10 @@ transportContract("the in-memory network, all clients in one process", () => {
 });
 
 describe("ProcessExchange", () => {
-  /** Two services in the same process and one elsewhere. Only this process answers subjects that start with "own". */
+  /**
+   * Two services in the same process and one elsewhere. Only this process answers subjects that start with
+   * "own".
+   */
   function start() {
     const time = new VirtualTime();
     const dependencies = { clock: time, scheduler: time, prng: seededPrng(1) };

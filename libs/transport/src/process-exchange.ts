@@ -11,8 +11,8 @@ import type { Headers, Subscription } from "./transport";
 
 export interface ProcessExchangeOptions {
   /**
-   * True if only this process can have subscribers for the subject. Otherwise a message must go through the broker,
-   * because subscribers elsewhere would miss it.
+   * True if only this process can have subscribers for the subject. Otherwise a message must go through the
+   * broker, because subscribers elsewhere would miss it.
    */
   readonly isOwn: (subject: string) => boolean;
 }
@@ -23,10 +23,12 @@ interface Registration {
 }
 
 /**
- * Connects services in the same process. Messages to subjects that only this process subscribes to, and their responses,
- * don't go through the broker. This saves both hops and the copies, and for a parcel also the encoding.
+ * Connects services in the same process. Messages to subjects that only this process subscribes to, and their
+ * responses, don't go through the broker. This saves both hops and the copies, and for a parcel also the
+ * encoding.
  *
- * A service that has lost the broker can't send here either. So it is either connected to all others or to none.
+ * A service that has lost the broker can't send here either. So it is either connected to all others or to
+ * none.
  */
 export class ProcessExchange implements DirectLinkProvider {
   readonly #localSubjects = new Map<string, Registration>();

@@ -1,4 +1,5 @@
-// Applications may have a `Transport` of their own, which knows only bytes. So parcels have optional methods, and these functions choose.
+// Applications may have a `Transport` of their own, which knows only bytes. So parcels have optional methods,
+// and these functions choose.
 import { encodedPayload, isParcel, type Payload } from "@quorate/base";
 import type { PublishOptions, RequestOptions, RequestResult, Transport } from "./transport";
 

@@ -13,9 +13,9 @@ const SUBJECTS_BYTES_MAX = 4096 - LINE_OVERHEAD_BYTES;
 const MALFORMED = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
- * True if a message can be sent to `subject`. The subject becomes a word in a line of the broker's protocol. After a
- * space or a line break in it, the broker would read the rest as commands of this client. If it is too long, the
- * broker closes the connection. If a token is empty, the broker denies the message.
+ * True if a message can be sent to `subject`. The subject becomes a word in a line of the broker's protocol.
+ * After a space or a line break in it, the broker would read the rest as commands of this client. If it is
+ * too long, the broker closes the connection. If a token is empty, the broker denies the message.
  *
  * @param reply The reply subject, which is in the same line.
  */
@@ -27,8 +27,8 @@ export function isSendable(subject: string, reply = ""): boolean {
 }
 
 /**
- * Matches subjects as NATS does: tokens are separated by dots, `*` matches one token, and a final `>` matches one or
- * more. Allocates nothing, because it runs for each message and wildcard subscription.
+ * Matches subjects as NATS does: tokens are separated by dots, `*` matches one token, and a final `>` matches
+ * one or more. Allocates nothing, because it runs for each message and wildcard subscription.
  */
 export function subjectMatches(pattern: string, subject: string): boolean {
   let patternIndex = 0;
@@ -64,7 +64,10 @@ function tokenEnd(text: string, from: number): number {
   return dot === -1 ? text.length : dot;
 }
 
-/** Returns an inbox subject without the two tokens that `TransportCore` appends, which identify the request or subscription. */
+/**
+ * Returns an inbox subject without the two tokens that `TransportCore` appends, which identify the request or
+ * subscription.
+ */
 export function inboxOf(subject: string): string {
   return subject.slice(0, subject.lastIndexOf(".", subject.lastIndexOf(".") - 1));
 }

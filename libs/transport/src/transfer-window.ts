@@ -1,7 +1,10 @@
 import type { Clock } from "@quorate/base";
 import type { RequestResult } from "./transport";
 
-/** The time in which a whole window of parts should pass the link. Parts in flight delay all other messages on it. */
+/**
+ * The time in which a whole window of parts should pass the link. Parts in flight delay all other messages on
+ * it.
+ */
 const WINDOW_MS = 500;
 /** The longest timeout for a part. A sender forgets a transfer for which it gets no request for this long. */
 const TIMEOUT_MS_MAX = 30_000;
@@ -13,7 +16,11 @@ export interface TransferWindowOptions {
   readonly timeoutMsMin: number;
 }
 
-/** Adapts the window and the timeout of a transfer to the speed of its link. With a fixed window and timeout, the parts would time out in the queue of a slow link, and their retries would keep that queue full for ever. */
+/**
+ * Adapts the window and the timeout of a transfer to the speed of its link. With a fixed window and timeout,
+ * the parts would time out in the queue of a slow link, and their retries would keep that queue full for
+ * ever.
+ */
 export class TransferWindow {
   /** How many parts may be in flight. */
   window = 1;
@@ -35,7 +42,8 @@ export class TransferWindow {
       if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
         const tookMs = clock.now() - sentAt;
         this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_MS) / tookMs)));
-        // A timeout may mean an outage, whose end must be noticed soon. Only a response proves that the link is slow.
+        // A timeout may mean an outage, whose end must be noticed soon. Only a response proves that the link
+        // is slow.
         const limitMs =
           result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
         this.timeoutMs = Math.min(limitMs, Math.max(options.timeoutMsMin, 2 * tookMs));

@@ -1,16 +1,22 @@
 import { copyBytes, type ByteArena, type ByteSource, type Parcel } from "@quorate/base";
 
 /**
- * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
- * durable. A message may be lost, duplicated, late or reordered; each method tells what is guaranteed.
+ * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply.
+ * Nothing is durable. A message may be lost, duplicated, late or reordered; each method tells what is
+ * guaranteed.
  */
 export interface Transport extends AsyncDisposable {
   readonly status: TransportStatus;
-  /** The largest message in bytes, headers included, that the broker carries without fragmentation. `undefined` if it is unknown. */
+  /**
+   * The largest message in bytes, headers included, that the broker carries without fragmentation.
+   * `undefined` if it is unknown.
+   */
   readonly wholeBytesMax?: number | undefined;
   /** Describes the broker of the latest connection. */
   broker?(): { readonly name: string; readonly version: string; readonly address: string } | undefined;
-  /** The prefix of the subjects on which the broker lets this client receive. It may change after a reconnect. */
+  /**
+   * The prefix of the subjects on which the broker lets this client receive. It may change after a reconnect.
+   */
   inboxPrefix?(): string;
   /** The listener is called on each change, in order. */
   onStatus(listener: (status: TransportStatus) => void): Subscription;
@@ -19,21 +25,22 @@ export interface Transport extends AsyncDisposable {
   isDirect(subject: string): boolean;
 
   /**
-   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a late Raft
-   * message is worse than none. `payload` may be reused after the call. Payloads above the broker's limit are
-   * fragmented. One above `MESSAGE_BYTES_MAX` is only possible for a response and must not change any more, since the
-   * requester fetches it in parts.
+   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a
+   * late Raft message is worse than none. `payload` may be reused after the call. Payloads above the broker's
+   * limit are fragmented. One above `MESSAGE_BYTES_MAX` is only possible for a response and must not change
+   * any more, since the requester fetches it in parts.
    *
-   * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that it
-   *   arrives.
+   * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that
+   *   it arrives.
    */
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
 
   /**
-   * Like `publish`, for a large response: it is sent only as fast as it leaves this process. `payload` must not change meanwhile.
+   * Like `publish`, for a large response: it is sent only as fast as it leaves this process. `payload` must
+   * not change meanwhile.
    *
-   * @param sent Called once unless this returns false, possibly before it returns. `isUnused` is false if `payload` is above
-   *   `MESSAGE_BYTES_MAX`, because the requester has yet to fetch it.
+   * @param sent Called once unless this returns false, possibly before it returns. `isUnused` is false if
+   *   `payload` is above `MESSAGE_BYTES_MAX`, because the requester has yet to fetch it.
    */
   publishPaced?(
     subject: string,
@@ -43,7 +50,8 @@ export interface Transport extends AsyncDisposable {
   ): boolean;
 
   /**
-   * Sends a response that is read from `stream` while the requester fetches it. Closes the stream in the end, unless this returns false.
+   * Sends a response that is read from `stream` while the requester fetches it. Closes the stream in the end,
+   * unless this returns false.
    */
   publishStream?(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean;
 
@@ -58,9 +66,9 @@ export interface Transport extends AsyncDisposable {
   openInbox(handler: (message: InboundMessage) => void): Inbox;
 
   /**
-   * Sends a request. Calls back exactly once, and never before this returns, with the first response or the reason why
-   * there is none. Large requests and responses are fragmented, and this also works with queue groups. (A large
-   * `publish` only reaches plain subscriptions.)
+   * Sends a request. Calls back exactly once, and never before this returns, with the first response or the
+   * reason why there is none. Large requests and responses are fragmented, and this also works with queue
+   * groups. (A large `publish` only reaches plain subscriptions.)
    *
    * @throws {MessageTooLargeError} The request is above `MESSAGE_BYTES_MAX`.
    */
@@ -71,10 +79,18 @@ export interface Transport extends AsyncDisposable {
     callback: (result: RequestResult) => void,
   ): void;
 
-  /** Like `publish`, for a receiver in this process. @returns False if nothing was sent. See `publishPayload`. */
+  /**
+   * Like `publish`, for a receiver in this process.
+   *
+   * @returns False if nothing was sent. See `publishPayload`.
+   */
   publishParcel?(subject: string, parcel: Parcel, options?: PublishOptions): boolean;
 
-  /** Like `request`, for a receiver in this process. @returns False if nothing was sent; `callback` never runs then. */
+  /**
+   * Like `request`, for a receiver in this process.
+   *
+   * @returns False if nothing was sent; `callback` never runs then.
+   */
   requestParcel?(
     subject: string,
     parcel: Parcel,
@@ -82,7 +98,10 @@ export interface Transport extends AsyncDisposable {
     callback: (result: RequestResult) => void,
   ): boolean;
 
-  /** Subscribes the endpoints of a service as a queue group, and announces them for discovery (`$SRV.*` on NATS). */
+  /**
+   * Subscribes the endpoints of a service as a queue group, and announces them for discovery (`$SRV.*` on
+   * NATS).
+   */
   serve(definition: ServiceDefinition): Promise<ServiceHandle>;
 
   /**
@@ -125,9 +144,15 @@ export type Headers = Readonly<Record<string, string>>;
 export interface PublishOptions {
   readonly reply?: string;
   readonly headers?: Headers | undefined;
-  /** If true, the message is never fragmented, because its receiver can't reassemble parts. It may then have up to {@link Transport.wholeBytesMax} bytes, and a larger one is not sent. See `takesParts`. */
+  /**
+   * If true, the message is never fragmented, because its receiver can't reassemble parts. It may then have
+   * up to {@link Transport.wholeBytesMax} bytes, and a larger one is not sent. See `takesParts`.
+   */
   readonly whole?: boolean;
-  /** True: `payload` never changes, also after the call. A receiver in this process then gets it without a copy. */
+  /**
+   * True: `payload` never changes, also after the call. A receiver in this process then gets it without a
+   * copy.
+   */
   readonly lasting?: boolean;
 }
 
@@ -141,14 +166,20 @@ export interface SubscribeOptions {
  * The state that an instance of a service reports to its clients.
  *
  * - "ready": clients should stay with this instance.
- * - "spread": it works, but has limits of its own, so the other instances should get their share of each client's requests.
+ * - "spread": it works, but has limits of its own, so the other instances should get their share of each
+ *   client's requests.
  * - "unready": it runs, but lacks what most requests need. Any other instance is better.
  */
 export type InstanceState = "ready" | "spread" | "unready";
 
-/** Lets clients address this instance of a service directly, instead of through its queue group. See `InstanceSubjects`. */
+/**
+ * Lets clients address this instance of a service directly, instead of through its queue group. See
+ * `InstanceSubjects`.
+ */
 export interface InstanceOptions {
-  /** The subjects of the queue group for which the instance can be addressed directly. They have no wildcards. */
+  /**
+   * The subjects of the queue group for which the instance can be addressed directly. They have no wildcards.
+   */
   readonly subjects: readonly string[];
   readonly state: () => InstanceState;
   /** Called for each request whose sender has left the choice of the instance to the broker. */
@@ -176,7 +207,10 @@ export interface RequestOptions {
   readonly lasting?: boolean;
 }
 
-/** The result of a request. `brokerError` is the last error that the broker has reported on the connection, which may be the cause of a failure. */
+/**
+ * The result of a request. `brokerError` is the last error that the broker has reported on the connection,
+ * which may be the cause of a failure.
+ */
 export type RequestResult =
   /** `payload` is borrowed and valid until the callback returns. */
   | {
@@ -190,7 +224,10 @@ export type RequestResult =
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
-  /** The request was not sent, because there is no connection or too many requests are pending. `isHeld`: it has waited for an instance. */
+  /**
+   * The request was not sent, because there is no connection or too many requests are pending. `isHeld`: it
+   * has waited for an instance.
+   */
   | {
       readonly kind: "not-sent";
       readonly reason?: string;
@@ -200,8 +237,8 @@ export type RequestResult =
       readonly brokerError?: string;
     }
   /**
-   * The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection
-   * broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.
+   * The outcome is unknown: the request may have been received and executed. "disconnected" means that the
+   * connection broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.
    */
   | {
       readonly kind: "no-answer";
@@ -231,7 +268,10 @@ export interface ServiceEndpoint {
   /** Like `takesOwnClients`, but only for requests that need no quorum, such as serializable reads. */
   readonly takesOwnReads?: (() => boolean) | undefined;
   readonly instance?: InstanceOptions | undefined;
-  /** @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last error. */
+  /**
+   * @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last
+   *   error.
+   */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }
 
@@ -242,7 +282,8 @@ export interface ServiceHandle {
 /**
  * Returns the payload for use after the handler has returned. Copies it only if its memory may change.
  *
- * @param arena Takes the copy, if a cache will keep it. Otherwise the copy lies in Node's pool, and keeps 64 KiB of that alive.
+ * @param arena Takes the copy, if a cache will keep it. Otherwise the copy lies in Node's pool, and keeps 64
+ *   KiB of that alive.
  */
 export function retainPayload(
   { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
@@ -251,7 +292,9 @@ export function retainPayload(
   return isLasting ? payload : (arena?.copy(payload) ?? copyBytes(payload));
 }
 
-/** Sends a request. Resolves with a copy of the response's payload, or with `undefined` if no response comes. */
+/**
+ * Sends a request. Resolves with a copy of the response's payload, or with `undefined` if no response comes.
+ */
 export function requestOnce(
   transport: Pick<Transport, "request">,
   subject: string,

@@ -18,7 +18,11 @@ interface ExpectedChannel {
   readonly accepted: (channel: PeerChannel) => void;
 }
 
-/** Direct connections in memory. They have the delays and partitions of the network between the same names. A connection that a partition hits is dead for good, and neither side is notified. `breakChance` closes a connection and notifies both sides. */
+/**
+ * Direct connections in memory. They have the delays and partitions of the network between the same names. A
+ * connection that a partition hits is dead for good, and neither side is notified. `breakChance` closes a
+ * connection and notifies both sides.
+ */
 export class MemoryChannels {
   /** The channels that are expected, by the name of their process, and then by the id of their secret. */
   readonly #expected = new Map<string, Map<string, ExpectedChannel>>();

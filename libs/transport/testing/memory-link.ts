@@ -61,8 +61,8 @@ export class MemoryLink implements BrokerLink {
   }
 
   /**
-   * True if the message is lost. `sentOn` is the connection that sent it; `reachesAt` is the time when it reaches the
-   * broker.
+   * True if the message is lost. `sentOn` is the connection that sent it; `reachesAt` is the time when it
+   * reaches the broker.
    */
   hasLost(sentOn: number, reachesAt: number): boolean {
     if (sentOn === this.#connection) return false;
@@ -146,7 +146,10 @@ export class MemoryLink implements BrokerLink {
     this.#statusChanged("connected");
   }
 
-  /** Ends the connection like a crash of its process: it sends and receives nothing more, and makes no callbacks. */
+  /**
+   * Ends the connection like a crash of its process: it sends and receives nothing more, and makes no
+   * callbacks.
+   */
   crash(): void {
     this.#recordConnectionLoss();
     this.#end();

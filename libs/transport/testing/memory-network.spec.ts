@@ -130,7 +130,8 @@ describe("MemoryNetwork", () => {
     time.advance(20);
     network.heal();
     time.advance(20);
-    expect(arrived.filter((text) => text === "cut while under way")).toHaveLength(1); // only the one from a to itself
+    // Only the one from a to itself.
+    expect(arrived.filter((text) => text === "cut while under way")).toHaveLength(1);
   });
 
   it("prefers the faults between two clients to those for everyone", () => {

@@ -19,8 +19,8 @@ import { SubscriptionTable, type TableEntry } from "./subscription-table";
 
 export interface MemoryNetworkOptions extends TransportCoreOptions {
   /**
-   * The faults at the start and after `heal`. Default: none, so messages arrive without delay, each in a scheduler task of its
-   * own.
+   * The faults at the start and after `heal`. Default: none, so messages arrive without delay, each in a
+   * scheduler task of its own.
    */
   readonly faults?: Partial<NetworkFaults>;
   /** Clients also connect to each other directly. Default: all messages go through the broker. */
@@ -36,11 +36,14 @@ export interface MemoryNetworkDependencies {
 }
 
 /**
- * A broker and its network in memory. The same seed, clock and calls give the same deliveries in the same order. It
- * can delay, lose, duplicate and reorder messages, cut one direction, and drop connections.
+ * A broker and its network in memory. The same seed, clock and calls give the same deliveries in the same
+ * order. It can delay, lose, duplicate and reorder messages, cut one direction, and drop connections.
  */
 export class MemoryNetwork {
-  /** The current faults, which may be changed at any time. Messages in transit keep their delay, but a partition loses them. */
+  /**
+   * The current faults, which may be changed at any time. Messages in transit keep their delay, but a
+   * partition loses them.
+   */
   readonly faults: FaultPlan;
   readonly #clients = new Map<MemoryLink, TransportCore>();
   readonly #transitQueues = new Map<MemoryLink, Map<MemoryLink, TransitQueue>>();
@@ -48,7 +51,10 @@ export class MemoryNetwork {
   readonly #poisonedBuffer = new PoisonedBuffer();
   readonly #broker: MemoryBroker;
   readonly #channels: MemoryChannels;
-  /** A sample of the messages from the whole run. When the array is full, every second one is removed, and from then on only half as many are added. */
+  /**
+   * A sample of the messages from the whole run. When the array is full, every second one is removed, and
+   * from then on only half as many are added.
+   */
   #sent: SentMessage[] = [];
   #sentStride = 1;
   #sentCount = 0;
@@ -164,8 +170,8 @@ export class MemoryNetwork {
       receiverCount += 1;
       this.#transmit(from, receiver, envelope);
     }
-    // A message without subscribers is not kept for `replay`: its sender is told that nobody got it and may rely on
-    // that.
+    // A message without subscribers is not kept for `replay`: its sender is told that nobody got it and may
+    // rely on that.
     if (receiverCount > 0) this.#keepForReplay(from, envelope);
     else if (envelope.reply !== undefined) this.#reportNoResponders(from, envelope.reply);
   }
@@ -264,12 +270,18 @@ interface SentMessage {
   readonly envelope: RoutedMessage;
 }
 
-/** Returns true with the probability `chance`. It uses the random generator only if the fault is enabled, so that disabled faults don't change the other random numbers. */
+/**
+ * Returns true with the probability `chance`. It uses the random generator only if the fault is enabled, so
+ * that disabled faults don't change the other random numbers.
+ */
 function happens(prng: Prng, chance: number): boolean {
   return chance > 0 && randomChance(prng, chance);
 }
 
-/** Returns a random delay with a resolution of a microsecond, so that messages of different queues rarely arrive at the same time. */
+/**
+ * Returns a random delay with a resolution of a microsecond, so that messages of different queues rarely
+ * arrive at the same time.
+ */
 function randomDelayMs(prng: Prng, minMs: number, maxMs: number): number {
   return maxMs > minMs ? minMs + randomInteger(prng, 0, Math.round((maxMs - minMs) * 1000)) / 1000 : minMs;
 }

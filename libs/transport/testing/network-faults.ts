@@ -1,22 +1,31 @@
 import { invariant } from "@quorate/base";
 
-/** Faults for messages from one client to another. Probabilities are from 0 to 1, per message and receiver. */
+/**
+ * Faults for messages from one client to another. Probabilities are from 0 to 1, per message and receiver.
+ */
 export interface NetworkFaults {
-  /** The range of the delay in milliseconds, with a uniform distribution. Messages keep their order unless they are reordered. */
+  /**
+   * The range of the delay in milliseconds, with a uniform distribution. Messages keep their order unless
+   * they are reordered.
+   */
   readonly delayMs: { readonly min: number; readonly max: number };
   readonly lossChance: number;
   readonly duplicateChance: number;
-  /** The probability that a message is reordered: it leaves its ordered queue and arrives up to `reorderMs` later. */
+  /**
+   * The probability that a message is reordered: it leaves its ordered queue and arrives up to `reorderMs`
+   * later.
+   */
   readonly reorderChance: number;
   readonly reorderMs: number;
   /**
-   * Milliseconds until a new subscription is known to senders, as between two brokers. Earlier messages miss it. This
-   * starts again with each reconnect.
+   * Milliseconds until a new subscription is known to senders, as between two brokers. Earlier messages miss
+   * it. This starts again with each reconnect.
    */
   readonly interestLagMs: number;
   /**
-   * The probability that messages which have already reached the broker are delivered although their connection broke.
-   * It is decided once for each broken connection. A message reaches the broker after half of its delay.
+   * The probability that messages which have already reached the broker are delivered although their
+   * connection broke. It is decided once for each broken connection. A message reaches the broker after half
+   * of its delay.
    */
   readonly outliveChance: number;
   /** The probability that a direct connection ends in place of carrying a message. */
@@ -35,8 +44,8 @@ export const NO_FAULTS: NetworkFaults = {
 };
 
 /**
- * The faults between each pair of clients. Clients are identified by name, and several connections (such as those of a
- * node) may share one.
+ * The faults between each pair of clients. Clients are identified by name, and several connections (such as
+ * those of a node) may share one.
  */
 export class FaultPlan {
   readonly #initial: NetworkFaults;
@@ -67,7 +76,10 @@ export class FaultPlan {
     return this.#everywhere;
   }
 
-  /** Delays messages in this direction until `untilMs` and then delivers them in order, like a stuck connection. */
+  /**
+   * Delays messages in this direction until `untilMs` and then delivers them in order, like a stuck
+   * connection.
+   */
   clogOneWay(from: string, to: string, untilMs: number): void {
     this.#clogs.set(direction(from, to), Math.max(untilMs, this.clogUntil(from, to)));
   }
@@ -110,8 +122,8 @@ export class FaultPlan {
   }
 
   /**
-   * Restores the initial faults, removes cuts and clogs, and shows hidden subscriptions again. Delayed messages keep their
-   * delay.
+   * Restores the initial faults, removes cuts and clogs, and shows hidden subscriptions again. Delayed
+   * messages keep their delay.
    */
   clear(): void {
     this.#everywhere = this.#initial;

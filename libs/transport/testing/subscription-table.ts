@@ -15,11 +15,14 @@ const CACHED_SUBJECTS_MAX = 4096;
 /** Finds the receivers of a message: all matching plain subscriptions, and one member of each queue group. */
 export class SubscriptionTable<C extends { readonly connected: boolean }> {
   readonly #literal = new Map<string, Set<TableEntry<C>>>();
-  /** The subscriptions with wildcards, each with its prefix before the first wildcard. Comparing this prefix first excludes most of them quickly. */
+  /**
+   * The subscriptions with wildcards, each with its prefix before the first wildcard. Comparing this prefix
+   * first excludes most of them quickly.
+   */
   readonly #wildcard = new Map<TableEntry<C>, string>();
   /**
-   * A cache by subject, cleared when a subscription is added or removed. Without it, wildcard matching would be most
-   * of the cost of a message.
+   * A cache by subject, cleared when a subscription is added or removed. Without it, wildcard matching would
+   * be most of the cost of a message.
    */
   readonly #matching = new Map<string, readonly TableEntry<C>[]>();
 

@@ -5,7 +5,10 @@ interface InTransit {
   readonly deliver: () => void;
 }
 
-/** An ordered queue of messages in transit, for one direction between two connections. Messages arrive in order whatever their delays are, each in a scheduler task of its own. */
+/**
+ * An ordered queue of messages in transit, for one direction between two connections. Messages arrive in
+ * order whatever their delays are, each in a scheduler task of its own.
+ */
 export class TransitQueue {
   readonly #inTransit = new Deque<InTransit>();
   #lastArrival = 0;
@@ -42,7 +45,11 @@ export class TransitQueue {
 const POISON = 0xdd;
 const MARGIN_BYTES = 16;
 
-/** Passes bytes as a client library does: as a view into a larger buffer that is overwritten afterwards. Code that keeps the view, uses its whole `buffer`, or writes past its end gets wrong bytes in tests instead of working by luck. */
+/**
+ * Passes bytes as a client library does: as a view into a larger buffer that is overwritten afterwards. Code
+ * that keeps the view, uses its whole `buffer`, or writes past its end gets wrong bytes in tests instead of
+ * working by luck.
+ */
 export class PoisonedBuffer {
   #memory = new Uint8Array(4096).fill(POISON);
 

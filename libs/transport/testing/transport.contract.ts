@@ -358,7 +358,9 @@ interface RequestOutcome {
   readonly headers?: unknown;
 }
 
-/** Sends a request, and resolves with its outcome. It copies the response, because its payload is borrowed. */
+/**
+ * Sends a request, and resolves with its outcome. It copies the response, because its payload is borrowed.
+ */
 function sendRequest(
   transport: Transport,
   subject: string,

@@ -3,21 +3,29 @@ import type { Watcher } from "./watcher";
 
 /** The fixed cost of a read, in addition to its events. The unit is one event. */
 const READ_COST = 100;
-/** The name of the flow that reads for the watcher that is furthest behind of all. No connection has this name. */
+/**
+ * The name of the flow that reads for the watcher that is furthest behind of all. No connection has this
+ * name.
+ */
 const OLDEST_FLOW = "";
 const OLDEST_PATH: FlowPath = ["oldest", "", ""];
 
 /**
- * Chooses the watcher for which past events are read next. Clients are scheduled fairly by the number of events read for them, and each connection reads for its oldest watcher: the one that is furthest behind.
+ * Chooses the watcher for which past events are read next. Clients are scheduled fairly by the number of
+ * events read for them, and each connection reads for its oldest watcher: the one that is furthest behind.
  *
- * A read serves all watchers that it reaches. So half of the work goes to the oldest watcher of all: if many clients are behind, one pass collects them, and they don't each read the same history.
+ * A read serves all watchers that it reaches. So half of the work goes to the oldest watcher of all: if many
+ * clients are behind, one pass collects them, and they don't each read the same history.
  */
 export class CatchUpScheduler {
   readonly #queue = new FairQueue<string>();
   readonly #tickets = new Map<string, { readonly ticket: Ticket<string>; readonly path: FlowPath }>();
   #chosenFlow: string | undefined;
 
-  /** Returns the watcher to read for. The choice stays the same until {@link served} is called, or the set of waiting connections changes. */
+  /**
+   * Returns the watcher to read for. The choice stays the same until {@link served} is called, or the set of
+   * waiting connections changes.
+   */
   choose(waiting: Iterable<Watcher>): Watcher | undefined {
     const oldest = new Map<string, Watcher>();
     const keepIfOldest = (name: string, watcher: Watcher): void => {

@@ -1,7 +1,10 @@
 import { Deque } from "@quorate/base";
 import type { WatchItem } from "./types";
 
-/** The items of a stream that wait or are in flight. It numbers deliveries and counts the bytes not acknowledged yet. */
+/**
+ * The items of a stream that wait or are in flight. It numbers deliveries and counts the bytes not
+ * acknowledged yet.
+ */
 export class DeliveryQueue {
   #items: WatchItem[] = [];
   #itemBytes = 0;
@@ -20,7 +23,10 @@ export class DeliveryQueue {
     return this.#itemBytes;
   }
 
-  /** True if no more events may be pushed until the subscriber acknowledges some. An item may exceed the window by itself. */
+  /**
+   * True if no more events may be pushed until the subscriber acknowledges some. An item may exceed the
+   * window by itself.
+   */
   get isFull(): boolean {
     return (
       this.#unacknowledgedBytes + this.#itemBytes >= this.options.windowBytes ||

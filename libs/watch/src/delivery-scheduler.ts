@@ -1,7 +1,11 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/** Schedules the streams that have items to deliver. All streams share an event until its delivery is encoded, so one large value could become hundreds of copies at once. Therefore large deliveries go through a fair queue by client, and only small ones leave at once. */
+/**
+ * Schedules the streams that have items to deliver. All streams share an event until its delivery is encoded,
+ * so one large value could become hundreds of copies at once. Therefore large deliveries go through a fair
+ * queue by client, and only small ones leave at once.
+ */
 export class DeliveryScheduler {
   readonly #smallDeliveries = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
@@ -41,7 +45,8 @@ export class DeliveryScheduler {
     for (const end = this.takenBytes + largeBytes; this.hasLarge && this.takenBytes < end;) {
       const { item: stream, cost } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
-      this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - cost); // the items that came while it waited
+      // The items that came while it waited.
+      this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - cost);
       this.#tickets.delete(stream);
       this.takenBytes += stream.queue.waitingBytes;
       streams.push(stream);

@@ -4,8 +4,8 @@ import { endOfRevision } from "./replay";
 import type { WatchEvent } from "./types";
 
 /**
- * The newest events, complete from `start` to `revision`. Watchers that are a little behind are served from it, without a
- * request to a raft node.
+ * The newest events, complete from `start` to `revision`. Watchers that are a little behind are served from
+ * it, without a request to a raft node.
  */
 export class EventWindow {
   #events: WatchEvent[] = [];
@@ -65,7 +65,8 @@ export class EventWindow {
   /**
    * Returns the events from `revision` on, which must be in the window or the next one after it.
    *
-   * @param compactRevision Events up to this revision come without their previous key-value, which is compacted. History returns them in the same way.
+   * @param compactRevision Events up to this revision come without their previous key-value, which is
+   *   compacted. History returns them in the same way.
    * @param eventsMax The result ends with the revision in which it reaches this number of events.
    */
   readFrom(

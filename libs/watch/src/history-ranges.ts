@@ -2,7 +2,10 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/** Above these limits, a history request asks for all keys. The ranges are sent again for each chunk, and so many ranges would filter out little. */
+/**
+ * Above these limits, a history request asks for all keys. The ranges are sent again for each chunk, and so
+ * many ranges would filter out little.
+ */
 const RANGES_MAX = { count: 256, keyBytes: 64 * 1024 };
 
 /** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */

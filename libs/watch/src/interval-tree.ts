@@ -7,8 +7,9 @@ export interface Interval {
 }
 
 /**
- * Finds the values of all intervals that contain a key. It is a balanced (AVL) tree ordered by interval, in which each node
- * knows the greatest end below it. Equal intervals share a node, since thousands of clients may watch the same prefix.
+ * Finds the values of all intervals that contain a key. It is a balanced (AVL) tree ordered by interval, in
+ * which each node knows the greatest end below it. Equal intervals share a node, since thousands of clients
+ * may watch the same prefix.
  *
  * `add` and `delete` are O(log intervals); `visit` O(log intervals + hits).
  */
@@ -110,7 +111,11 @@ function leftmost<T>(node: Node<T>): Node<T> {
   return node;
 }
 
-/** Updates the node's height and end, and rotates if one side is two levels higher. @returns The root of the subtree. */
+/**
+ * Updates the node's height and end, and rotates if one side is two levels higher.
+ *
+ * @returns The root of the subtree.
+ */
 function rebalance<T>(node: Node<T>): Node<T> {
   updateHeightAndEnd(node);
   const balanceFactor = heightOf(node.left) - heightOf(node.right);

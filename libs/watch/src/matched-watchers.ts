@@ -8,7 +8,11 @@ export interface WatcherGroup {
   readonly events: readonly Uint8Array[];
 }
 
-/** Collects the watchers that match an event which is the only one of its revision, as nearly all are. The watchers of one stream then share one item. So a key with thousands of watchers costs one watcher number for each of them, not one event. */
+/**
+ * Collects the watchers that match an event which is the only one of its revision, as nearly all are. The
+ * watchers of one stream then share one item. So a key with thousands of watchers costs one watcher number
+ * for each of them, not one event.
+ */
 export class MatchedWatchers {
   /** The matching watchers whose stream's queue is full. */
   readonly blocked: Watcher[] = [];

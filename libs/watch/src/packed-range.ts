@@ -2,8 +2,9 @@ import { binaryString, binaryStringToBytes } from "@quorate/base";
 import { NO_END, type KeyRange } from "@quorate/mvcc";
 
 /**
- * A range that a watcher keeps, as binary strings. A short key takes 32 bytes as a string and about 200 as a `Uint8Array`, and the index of
- * the watchers needs the string anyway. `key` and `rangeEnd` make new bytes each time.
+ * A range that a watcher keeps, as binary strings. A short key takes 32 bytes as a string and about 200 as a
+ * `Uint8Array`, and the index of the watchers needs the string anyway. `key` and `rangeEnd` make new bytes
+ * each time.
  */
 export class PackedRange implements KeyRange {
   constructor(

@@ -11,7 +11,8 @@ export class PartJoiner {
   readonly #parts = new Map<WatcherNumber, { readonly events: Uint8Array[]; bytes: number }>();
 
   /**
-   * Buffers a part, and returns the items to send instead of it. If the revision is too large, the watcher ends as compacted: its subscriber then reads the keys and continues after that revision.
+   * Buffers a part, and returns the items to send instead of it. If the revision is too large, the watcher
+   * ends as compacted: its subscriber then reads the keys and continues after that revision.
    *
    * @param item Events of a single revision.
    */

@@ -47,8 +47,10 @@ export class ReplayPart {
  *
  * @param events Complete revisions, in order.
  * @param partBytesMax A part is sent at the end of the revision in which it reaches this size.
- * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call. With `isLast`, none of the remaining events is for the group.
- * @param postpone Called instead of `send` as soon as the groups before this one are sure to fill the stream's queue. So a stream with thousands of watchers costs little more than what its queue can take.
+ * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this
+ *   call. With `isLast`, none of the remaining events is for the group.
+ * @param postpone Called instead of `send` as soon as the groups before this one are sure to fill the
+ *   stream's queue. So a stream with thousands of watchers costs little more than what its queue can take.
  * @returns The groups that have been sent everything.
  */
 export function replay(

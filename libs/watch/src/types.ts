@@ -13,7 +13,10 @@ export type SourceId = Brand<bigint, "SourceId">;
 /** Identifies a watcher within its stream. The subscriber counts from 1 and uses no number twice. */
 export type WatcherNumber = Brand<number, "WatcherNumber">;
 
-/** A position between two events: after all revisions before `main` and after the first `sub` events of `main`. */
+/**
+ * A position between two events: after all revisions before `main` and after the first `sub` events of
+ * `main`.
+ */
 export interface EventPosition {
   readonly main: Revision;
   readonly sub: number;
@@ -38,8 +41,9 @@ export interface WatcherSpec {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   /**
-   * Asks to serve this watcher and the next one as one, so that the events of both ranges come in order. Both must be created in the same
-   * message. Merged watchers go by the number of the first: only it gets items, and all end with it.
+   * Asks to serve this watcher and the next one as one, so that the events of both ranges come in order. Both
+   * must be created in the same message. Merged watchers go by the number of the first: only it gets items,
+   * and all end with it.
    */
   readonly mergeWithNext?: boolean;
 }
@@ -58,7 +62,10 @@ export type WatchCommand =
       readonly seen: Revision;
     }
   | { readonly kind: "cancel"; readonly watcher: WatcherNumber }
-  /** Requests a progress item. It only comes if the watchers have been sent everything. An empty list means all watchers. */
+  /**
+   * Requests a progress item. It only comes if the watchers have been sent everything. An empty list means
+   * all watchers.
+   */
   | { readonly kind: "progress"; readonly watchers: readonly WatcherNumber[] };
 
 /** An item of a delivery. */
@@ -78,15 +85,15 @@ export type WatchItem =
       /** At least one. Each of them gets all the events. */
       readonly watchers: readonly WatcherNumber[];
       /**
-       * The revision for the response header. The watchers have all events up to it, because etcd's clients resume after it. So in a
-       * catch-up, only the last item has the store's newest revision.
+       * The revision for the response header. The watchers have all events up to it, because etcd's clients
+       * resume after it. So in a catch-up, only the last item has the store's newest revision.
        */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;
       /**
-       * Set if the events are a part of the revision `next`, which is too large for one item. More events follow from this sub
-       * revision on. The last part doesn't have the field and may be empty.
+       * Set if the events are a part of the revision `next`, which is too large for one item. More events
+       * follow from this sub revision on. The last part doesn't have the field and may be empty.
        */
       readonly nextSub?: number;
       /** Encoded events, in order. Whole revisions, except for parts. */

@@ -1,30 +1,34 @@
 /**
  * Matches events to all watchers of a fan-out.
  *
- * Each watcher must get every event of its keys, once and in order. But subscribers read at different speeds, a watcher may start in the
- * past, and the feed of events from the raft-node may have gaps. Waiting for the slowest subscriber would hold up all others. Queueing its
- * events would take memory without a limit.
+ * Each watcher must get every event of its keys, once and in order. But subscribers read at different speeds,
+ * a watcher may start in the past, and the feed of events from the raft-node may have gaps. Waiting for the
+ * slowest subscriber would hold up all others. Queueing its events would take memory without a limit.
  *
- * So the hub keeps a position for each watcher, the revision `next`, and reads events again when a watcher needs them. As in etcd, a
- * watcher is *synced* if it has been sent everything, and new events are matched to synced watchers at once. A watcher is *unsynced* if it
- * starts in the past, if its stream was too full for an event, or if the feed had a gap. It is then served from `next` on: from the *window*
- * of recent events in memory, or from history that the owner reads from a raft-node. Both sources are shared fairly among clients. A read of
- * history names the keys of all watchers that it may reach, so the raft-node need not read or send the events of others.
+ * So the hub keeps a position for each watcher, the revision `next`, and reads events again when a watcher
+ * needs them. As in etcd, a watcher is *synced* if it has been sent everything, and new events are matched to
+ * synced watchers at once. A watcher is *unsynced* if it starts in the past, if its stream was too full for
+ * an event, or if the feed had a gap. It is then served from `next` on: from the *window* of recent events in
+ * memory, or from history that the owner reads from a raft-node. Both sources are shared fairly among
+ * clients. A read of history names the keys of all watchers that it may reach, so the raft-node need not read
+ * or send the events of others.
  *
- * For example, a stream is full when revision 100 arrives, so its watcher becomes unsynced with `next` = 100. When the subscriber
- * acknowledges, the feed is at 180, and the window begins at 150. The watcher gets the older revisions from history and the rest from the
- * window, and is synced again.
+ * For example, a stream is full when revision 100 arrives, so its watcher becomes unsynced with `next` = 100.
+ * When the subscriber acknowledges, the feed is at 180, and the window begins at 150. The watcher gets the
+ * older revisions from history and the rest from the window, and is synced again.
  *
- * etcd has a third group, the victims, for which it keeps the events that could not be sent. The hub has none, so a slow subscriber takes
- * memory only for its unacknowledged deliveries.
+ * etcd has a third group, the victims, for which it keeps the events that could not be sent. The hub has
+ * none, so a slow subscriber takes memory only for its unacknowledged deliveries.
  *
- * A gap is not the fault of the watchers that were synced before it. So a compaction doesn't end them while a raft-node still has their
- * events, and {@link WatchHub.retainFromRevision} returns which history a node should keep for them.
+ * A gap is not the fault of the watchers that were synced before it. So a compaction doesn't end them while a
+ * raft-node still has their events, and {@link WatchHub.retainFromRevision} returns which history a node
+ * should keep for them.
  *
- * A subscriber may have seen a newer revision than the feed has delivered. Its watchers wait until the feed reaches that revision.
+ * A subscriber may have seen a newer revision than the feed has delivered. Its watchers wait until the feed
+ * reaches that revision.
  *
- * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in parts, to one watcher of a stream
- * at a time. So a subscriber never keeps more than one incomplete revision.
+ * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in
+ * parts, to one watcher of a stream at a time. So a subscriber never keeps more than one incomplete revision.
  */
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
@@ -62,11 +66,17 @@ export interface WatchHubOptions {
   readonly smallDeliveryBytesMax?: number;
 }
 
-/** In a stream with more watchers than this, the watchers that get the same events of a revision are grouped first, and share one item. */
+/**
+ * In a stream with more watchers than this, the watchers that get the same events of a revision are grouped
+ * first, and share one item.
+ */
 const GROUPING_THRESHOLD = 32;
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 3 * 1024;
-/** The grace period, in ticks, in which watchers that were synced before a gap may still read compacted history. A node keeps that history no longer. */
+/**
+ * The grace period, in ticks, in which watchers that were synced before a gap may still read compacted
+ * history. A node keeps that history no longer.
+ */
 export const GRACE_TICKS = 30;
 const DEFAULT_FLOW: StreamFlow = ["", ""];
 
@@ -93,7 +103,10 @@ export interface HistoryQuery {
   readonly roomBytes?: number;
 }
 
-/** Every event of the query's keys from `from` up to `next`. A chunk that begins or ends within a revision has only events of that revision. */
+/**
+ * Every event of the query's keys from `from` up to `next`. A chunk that begins or ends within a revision has
+ * only events of that revision.
+ */
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
@@ -101,7 +114,10 @@ export interface HistoryChunk extends HistoryQuery {
   readonly skipped?: number;
 }
 
-/** The streams and watchers of a fan-out. The hub does no I/O: its owner passes events in and takes deliveries out. */
+/**
+ * The streams and watchers of a fan-out. The hub does no I/O: its owner passes events in and takes deliveries
+ * out.
+ */
 export class WatchHub {
   readonly #streams = new Map<StreamId, HubStream>();
   readonly #synced = new WatcherIndex<Watcher>();
@@ -109,11 +125,17 @@ export class WatchHub {
   readonly #lagging = new Set<HubStream>();
   readonly #pending: DeliveryScheduler;
   readonly #window: EventWindow;
-  /** The watchers that need previous key-values. The window has these values from the revision `#previousFrom` on. */
+  /**
+   * The watchers that need previous key-values. The window has these values from the revision `#previousFrom`
+   * on.
+   */
   readonly #prevKvWatchers = new Set<Watcher>();
   #previousFrom = 0 as Revision;
   #compactRevision: Revision;
-  /** The newest compaction that the feed and all watchers with `wasSynced` have passed. `#graceTicks` counts the ticks since a later one became known. */
+  /**
+   * The newest compaction that the feed and all watchers with `wasSynced` have passed. `#graceTicks` counts
+   * the ticks since a later one became known.
+   */
   #passedCompaction: Revision;
   #graceTicks = 0;
   /** Streams whose unsynced watchers may be servable now. */
@@ -231,7 +253,10 @@ export class WatchHub {
     for (const stream of this.#streams.values()) this.#trackMemory(stream, -stream.bytes);
   }
 
-  /** Carries out `commands`, numbered from `first` on. Skips repeated commands, and all commands after a lost one. */
+  /**
+   * Carries out `commands`, numbered from `first` on. Skips repeated commands, and all commands after a lost
+   * one.
+   */
   command(id: StreamId, first: number, commands: readonly WatchCommand[]): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -253,8 +278,8 @@ export class WatchHub {
   }
 
   /**
-   * Adds events that a raft node applied. Known revisions are ignored. After a gap, watchers get the missing events from
-   * history.
+   * Adds events that a raft node applied. Known revisions are ignored. After a gap, watchers get the missing
+   * events from history.
    */
   feed(batch: FeedBatch): void {
     this.#onCompacted(batch.compactRevision);
@@ -283,7 +308,8 @@ export class WatchHub {
   }
 
   /**
-   * Handles a batch that was too large for the feed, and so came without events. Watchers of other keys stay synced.
+   * Handles a batch that was too large for the feed, and so came without events. Watchers of other keys stay
+   * synced.
    *
    * @param changedPrefixes Each changed key starts with one of them.
    */
@@ -293,7 +319,11 @@ export class WatchHub {
     this.#onCompacted(batch.compactRevision);
   }
 
-  /** Handles a batch that has no events because there were no watchers. It may be older than the watchers created since, so they don't count as synced before it: a watcher that starts at a compacted revision must be rejected. */
+  /**
+   * Handles a batch that has no events because there were no watchers. It may be older than the watchers
+   * created since, so they don't count as synced before it: a watcher that starts at a compacted revision
+   * must be rejected.
+   */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
     this.#skip(batch.revision, undefined, false);
@@ -332,7 +362,10 @@ export class WatchHub {
     this.#onCompacted(revision);
   }
 
-  /** Returns the revision from which a node should retain its history, even if it is compacted. Only compactions move it, so the owner rarely has to notify the node. */
+  /**
+   * Returns the revision from which a node should retain its history, even if it is compacted. Only
+   * compactions move it, so the owner rarely has to notify the node.
+   */
   retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
     if (this.#passedCompaction === compactRevision) return compactRevision;
@@ -344,7 +377,10 @@ export class WatchHub {
     return (this.#passedCompaction = compactRevision);
   }
 
-  /** Counts down the grace period; call it once a second. Without that limit, one subscriber that doesn't read would delay every later physical compaction. */
+  /**
+   * Counts down the grace period; call it once a second. Without that limit, one subscriber that doesn't read
+   * would delay every later physical compaction.
+   */
   tick(): void {
     if (this.retainFromRevision() === this.#compactRevision) return;
     this.#graceTicks += 1;
@@ -398,14 +434,20 @@ export class WatchHub {
     this.#catchUpAll();
   }
 
-  /** Takes everything that can be delivered now, with one delivery for each stream. Large ones are taken until they reach `largeBytes`. */
+  /**
+   * Takes everything that can be delivered now, with one delivery for each stream. Large ones are taken until
+   * they reach `largeBytes`.
+   */
   takeDeliveries(largeBytes = Infinity): WatchDelivery[] {
     this.#catchUp();
     this.#replayedEvents = 0;
     return this.#pending.take(largeBytes).map((stream) => this.#delivery(stream));
   }
 
-  /** Returns a delivery with the stream's position, and with waiting items unless they are large. `undefined`: no such stream. */
+  /**
+   * Returns a delivery with the stream's position, and with waiting items unless they are large. `undefined`:
+   * no such stream.
+   */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
@@ -493,7 +535,9 @@ export class WatchHub {
     }
   }
 
-  /** Delivers one revision with several events. Watchers of a stream that get the same events share one item. */
+  /**
+   * Delivers one revision with several events. Watchers of a stream that get the same events share one item.
+   */
   #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
     const { main } = events[0]!;
     const desync = (group: ReplayGroup): void =>
@@ -510,7 +554,8 @@ export class WatchHub {
         );
       return true;
     };
-    for (const watcher of watchers) watcher.advance(main); // equal positions put them in one group, whenever they started
+    // Equal positions put them in one group, whenever they started.
+    for (const watcher of watchers) watcher.advance(main);
     replay(watchers, events, Number.POSITIVE_INFINITY, send, desync);
   }
 
@@ -557,7 +602,10 @@ export class WatchHub {
       this.#replayWindow(replayEventsMax);
   }
 
-  /** Replays a part of the window for the client that the scheduler picks, and for all other watchers whose position is in that part. */
+  /**
+   * Replays a part of the window for the client that the scheduler picks, and for all other watchers whose
+   * position is in that part.
+   */
   #replayWindow(eventsMax: number): void {
     const waiting = [...this.#servableWatchers(this.#replayDue)].filter((watcher) =>
       this.#isInWindow(watcher),
@@ -577,7 +625,8 @@ export class WatchHub {
   }
 
   /**
-   * Sends past events to unsynced watchers. If a stream is full, its watchers stay at the first revision that was not sent.
+   * Sends past events to unsynced watchers. If a stream is full, its watchers stay at the first revision that
+   * was not sent.
    *
    * @param events All events before `next`, starting at the lowest `next` of the watchers.
    */
@@ -605,7 +654,8 @@ export class WatchHub {
       this.#sendRevisionPart(group, part.events, next),
     );
     for (const group of served) {
-      // The last part has no event for this watcher, but it got earlier parts, so it must learn that the revision is complete.
+      // The last part has no event for this watcher, but it got earlier parts, so it must learn that the
+      // revision is complete.
       const isIncomplete = group.first.stream.partialWatcher === group.first;
       if (isIncomplete && next.sub === 0 && !this.#sendRevisionPart(group, [], next)) continue;
       for (const watcher of group.watchers) {
@@ -699,7 +749,10 @@ export class WatchHub {
     }
   }
 
-  /** Whether the window can serve the watcher. It can't if the watcher is in the middle of a revision, because the window is read in complete revisions. */
+  /**
+   * Whether the window can serve the watcher. It can't if the watcher is in the middle of a revision, because
+   * the window is read in complete revisions.
+   */
   #isInWindow({ next, sub, spec }: Watcher): boolean {
     return next >= this.#window.start && sub === 0 && (!spec.prevKv || next >= this.#previousFrom);
   }

@@ -190,8 +190,8 @@ const step = fc.oneof(
 );
 
 describe("a hub and a subscriber", () => {
-  // Goal: each watcher gets exactly the events of its keys from its start on, in order and once. Method: a log of all events, a
-  // hub that is fed from it with gaps, lost deliveries and replaced fan-outs.
+  // Goal: each watcher gets exactly the events of its keys from its start on, in order and once. Method: a
+  // log of all events, a hub that is fed from it with gaps, lost deliveries and replaced fan-outs.
   it("deliver each event once and in order despite losses, gaps, slow readers and new fan-outs", async () => {
     await fc.assert(
       fc.property(

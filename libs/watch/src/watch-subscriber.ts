@@ -14,7 +14,10 @@ export type ReceiveResult =
   | {
       readonly kind: "items";
       readonly items: readonly WatchItem[];
-      /** Identifies the delivery in a later call of `consumed`. It is unique across all streams, so that a late call can't acknowledge a delivery of a newer stream. */
+      /**
+       * Identifies the delivery in a later call of `consumed`. It is unique across all streams, so that a
+       * late call can't acknowledge a delivery of a newer stream.
+       */
       readonly delivery: number;
     }
   /** The delivery was repeated or belongs to another stream. */
@@ -22,7 +25,10 @@ export type ReceiveResult =
   /** A delivery was lost. The owner must open a new stream. */
   | { readonly kind: "broken" };
 
-/** A message from the subscriber to the fan-out: its acknowledgement, and the commands that aren't confirmed yet. */
+/**
+ * A message from the subscriber to the fan-out: its acknowledgement, and the commands that aren't confirmed
+ * yet.
+ */
 export interface SubscriberControl {
   readonly ack: number;
   readonly firstCommand: number;
@@ -42,7 +48,10 @@ const NOTHING_SEEN: SeenRevision = { revision: 0 as Revision, compactRevision: 0
 /** The subscriber's state of one watcher. */
 interface WatcherState {
   readonly spec: WatcherSpec;
-  /** The first revision not received yet. For a watcher of new events it is 0 until the fan-out reports its start revision. */
+  /**
+   * The first revision not received yet. For a watcher of new events it is 0 until the fan-out reports its
+   * start revision.
+   */
   next: Revision;
   /** Events of `next` before this sub revision were received. */
   nextSub: number;
@@ -60,8 +69,8 @@ interface Position {
 }
 
 /**
- * The subscriber's side of a watch stream. It remembers the next revision of each watcher, so the owner can open a new stream
- * at any time, also with another fan-out, and the consumer gets every event once.
+ * The subscriber's side of a watch stream. It remembers the next revision of each watcher, so the owner can
+ * open a new stream at any time, also with another fan-out, and the consumer gets every event once.
  */
 export class WatchSubscriber {
   readonly #watchers = new Map<WatcherNumber, WatcherState>();
@@ -103,7 +112,8 @@ export class WatchSubscriber {
   /**
    * Creates a watcher, and returns its number.
    *
-   * @param spec If a watcher with `mergeWithNext` ends, the owner must discard the subscriber: a new stream would create the merged watchers again.
+   * @param spec If a watcher with `mergeWithNext` ends, the owner must discard the subscriber: a new stream
+   *   would create the merged watchers again.
    * @param next The first revision to receive. 0 means only new events.
    * @param clientSeen The newest state that the client has seen elsewhere.
    */
@@ -121,12 +131,19 @@ export class WatchSubscriber {
       this.#commands.push({ kind: "cancel", watcher });
   }
 
-  /** Requests a progress item for these watchers, or for all if the list is empty. The request is lost if the stream breaks. */
+  /**
+   * Requests a progress item for these watchers, or for all if the list is empty. The request is lost if the
+   * stream breaks.
+   */
   progress(watchers: readonly WatcherNumber[]): void {
     if (this.#stream !== undefined) this.#commands.push({ kind: "progress", watchers });
   }
 
-  /** Starts a new stream. @returns Its first commands. */
+  /**
+   * Starts a new stream.
+   *
+   * @returns Its first commands.
+   */
   begin(stream: StreamId): readonly WatchCommand[] {
     this.#applyPosition();
     this.#alignMergedWatchers();
@@ -157,7 +174,8 @@ export class WatchSubscriber {
   /**
    * Called when the consumer has taken all items up to this delivery.
    *
-   * @returns Whether there is something new to acknowledge. Deliveries of earlier streams are not acknowledged.
+   * @returns Whether there is something new to acknowledge. Deliveries of earlier streams are not
+   *   acknowledged.
    */
   consumed(delivery: number): boolean {
     const sequence = delivery - this.#earlierDeliveries;
@@ -166,7 +184,11 @@ export class WatchSubscriber {
     return true;
   }
 
-  /** Binds the stream to the first fan-out that serves it. @returns Whether `source` is that fan-out. */
+  /**
+   * Binds the stream to the first fan-out that serves it.
+   *
+   * @returns Whether `source` is that fan-out.
+   */
   bind(source: SourceId, stream: StreamId): boolean {
     if (stream !== this.#stream) return false;
     this.#source ??= source;
@@ -182,7 +204,8 @@ export class WatchSubscriber {
 
     this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // The last position must be applied before the items, because it doesn't cover the watchers that this delivery creates.
+    // The last position must be applied before the items, because it doesn't cover the watchers that this
+    // delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
     const forConsumer = items.flatMap((item) => this.#processItem(item));
     this.#updatePosition(delivery);
@@ -206,7 +229,8 @@ export class WatchSubscriber {
         state.announced = true;
         const { compactRevision } = state.clientSeen;
         if (state.next >= compactRevision) return [item];
-        // The source doesn't know of the compaction yet and would still send events that the client knows to be compacted.
+        // The source doesn't know of the compaction yet and would still send events that the client knows to
+        // be compacted.
         this.cancel(item.watcher);
         return [item, { kind: "compacted", watcher: item.watcher, compactRevision }];
       }
@@ -237,7 +261,9 @@ export class WatchSubscriber {
     this.#position = { revision, behind: new Set(behind) };
   }
 
-  /** Writes the position into each watcher. Doing this for every delivery would be slow with many watchers. */
+  /**
+   * Writes the position into each watcher. Doing this for every delivery would be slow with many watchers.
+   */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
     for (const [number, state] of this.#watchers) {
@@ -248,8 +274,9 @@ export class WatchSubscriber {
   }
 
   /**
-   * Gives merged watchers the position of the first of them, because the next fan-out merges only equal positions. The fan-out has created
-   * them all in one delivery, so a watcher without a "created" item of its own was merged.
+   * Gives merged watchers the position of the first of them, because the next fan-out merges only equal
+   * positions. The fan-out has created them all in one delivery, so a watcher without a "created" item of its
+   * own was merged.
    */
   #alignMergedWatchers(): void {
     let first: WatcherState | undefined;

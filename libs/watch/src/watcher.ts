@@ -12,7 +12,10 @@ import type {
   WatchEvent,
 } from "./types";
 
-/** Estimates the memory that a watcher uses in the hub. Its keys are stored three times: in its range, in `specText`, and in the message that created it. */
+/**
+ * Estimates the memory that a watcher uses in the hub. Its keys are stored three times: in its range, in
+ * `specText`, and in the message that created it.
+ */
 export function estimateWatcherBytes(range: KeyRange): number {
   const keyBytes =
     range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
@@ -25,7 +28,10 @@ export class HubStream {
   /** The watchers that have not been sent everything yet. */
   readonly unsynced = new Set<Watcher>();
   readonly queue: DeliveryQueue;
-  /** The watcher that has received some parts of a revision but not all. No other watcher of the stream gets parts meanwhile. */
+  /**
+   * The watcher that has received some parts of a revision but not all. No other watcher of the stream gets
+   * parts meanwhile.
+   */
   partialWatcher: Watcher | undefined;
   /** Set if the subscriber accepts only complete revisions. */
   readonly joiner: PartJoiner | undefined;
@@ -56,15 +62,21 @@ export class HubStream {
 /**
  * One watcher of a stream.
  *
- * While it is synced, it has been sent everything up to the hub's revision, and `next` is only a lower bound. While it is
- * unsynced, `next` is exactly the revision that it must be sent next. `next` never falls.
+ * While it is synced, it has been sent everything up to the hub's revision, and `next` is only a lower bound.
+ * While it is unsynced, `next` is exactly the revision that it must be sent next. `next` never falls.
  */
 export class Watcher {
   #next: Revision;
-  /** Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in parts. */
+  /**
+   * Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in
+   * parts.
+   */
   #sub: number;
   synced = true;
-  /** True if the watcher is unsynced only because the feed had a gap, or a batch that was too large. A compaction then ends it only if no node has retained its events. */
+  /**
+   * True if the watcher is unsynced only because the feed had a gap, or a batch that was too large. A
+   * compaction then ends it only if no node has retained its events.
+   */
   wasSynced = false;
   /** The last revision with several events that this watcher has matched. */
   lastMatchedRevision = 0;
@@ -100,7 +112,10 @@ export class Watcher {
     return this.#merged?.requestedRanges ?? [this.spec.range];
   }
 
-  /** The same keys in ranges that don't overlap. Overlaps would repeat events within one item, whose size no window limits. */
+  /**
+   * The same keys in ranges that don't overlap. Overlaps would repeat events within one item, whose size no
+   * window limits.
+   */
   get ranges(): readonly PackedRange[] {
     return this.#merged?.ranges ?? [this.spec.range];
   }

@@ -56,7 +56,9 @@ export function eventPosition(main: number, sub = 0): EventPosition {
   return { main: revision(main), sub };
 }
 
-/** Makes an event with the readable bytes `key@main|prev`, where `|prev` stands for the previous key-value. */
+/**
+ * Makes an event with the readable bytes `key@main|prev`, where `|prev` stands for the previous key-value.
+ */
 export function event(key: string, main: number, kind: "put" | "delete" = "put"): WatchEvent {
   const head = utf8(`${key}@${main}`);
   return {
@@ -132,8 +134,8 @@ export class HubHarness {
   }
 
   /**
-   * Reads the needed history from `log` as a raft node does: whole revisions with up to `eventsMax` events together, or that
-   * many events of a larger revision.
+   * Reads the needed history from `log` as a raft node does: whole revisions with up to `eventsMax` events
+   * together, or that many events of a larger revision.
    */
   readHistory(log: readonly WatchEvent[], eventsMax: number): void {
     const query = this.hub.nextHistoryQuery();

@@ -41,7 +41,10 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
   queues: ["Queues", withValueDecoder(QueuesView)],
   storage: ["Storage", StorageView],
 };
-/** The overview is polled slowly even in a hidden tab, because the tab's title and icon show the cluster's health. */
+/**
+ * The overview is polled slowly even in a hidden tab, because the tab's title and icon show the cluster's
+ * health.
+ */
 const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {

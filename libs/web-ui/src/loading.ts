@@ -1,9 +1,13 @@
 /**
- * The one way in which the web UI loads data. A view names a source, and `useLive` runs it, restarts it after a failure, and says when its value is stale.
+ * The one way in which the web UI loads data. A view names a source, and `useLive` runs it, restarts it after
+ * a failure, and says when its value is stale.
  *
- * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. The overview, which is polled twice a second, therefore serves as a heartbeat for all other sources: see {@link Outage}.
+ * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. The
+ * overview, which is polled twice a second, therefore serves as a heartbeat for all other sources: see
+ * {@link Outage}.
  *
- * Query libraries retry and poll too, but none resumes a stream at its last value, which is the larger half of this file's job.
+ * Query libraries retry and poll too, but none resumes a stream at its last value, which is the larger half
+ * of this file's job.
  */
 import { backOffMs } from "@quorate/base";
 import { createContext } from "preact";
@@ -21,7 +25,10 @@ export interface Live<T> {
   readonly currentAt?: number | undefined;
 }
 
-/** What the overview shows to be unavailable. Sources that need it count as stale, and all sources restart when an outage begins or ends. */
+/**
+ * What the overview shows to be unavailable. Sources that need it count as stale, and all sources restart
+ * when an outage begins or ends.
+ */
 export interface Outage {
   readonly lacks: Requirement;
   readonly error: Error;
@@ -90,7 +97,8 @@ export function isPermanentError(error: Error | undefined): boolean {
 /**
  * Runs a source, and restarts it with backoff after each failure.
  *
- * @param isHealthy True if no outage affects the source. A watch that fails was then up to date until that moment.
+ * @param isHealthy True if no outage affects the source. A watch that fails was then up to date until that
+ *   moment.
  */
 async function runWithRetries<T>(
   source: Source<T>,

@@ -1,6 +1,9 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
-/** An observable value that lives outside the components, such as the current route. Components that read it with {@link useObservable} render again when it changes. */
+/**
+ * An observable value that lives outside the components, such as the current route. Components that read it
+ * with {@link useObservable} render again when it changes.
+ */
 export class ObservableValue<T> {
   readonly #listeners = new Set<() => void>();
   #value: T;

@@ -1,4 +1,5 @@
-// The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
+// The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so
+// that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
 import { ObservableValue, useObservable } from "./observable-value";
 import { linkTo, parseRoute, type ViewRoute } from "./values/view-route";
 

@@ -1,9 +1,14 @@
 import { useRef, useState } from "preact/hooks";
 import { reloadAll } from "./loading";
 
-/** The state of a write, and the one way in which the web UI changes anything. `WriteFailure` shows its error. */
+/**
+ * The state of a write, and the one way in which the web UI changes anything. `WriteFailure` shows its error.
+ */
 export interface Write {
-  /** Runs `work`, unless an earlier write is still running. It is never retried, because its outcome may be unknown. */
+  /**
+   * Runs `work`, unless an earlier write is still running. It is never retried, because its outcome may be
+   * unknown.
+   */
   readonly submit: (work: () => Promise<unknown>) => void;
   readonly isRunning: boolean;
   readonly error: Error | undefined;

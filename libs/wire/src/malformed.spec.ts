@@ -39,8 +39,8 @@ import {
 } from "@quorate/protocol";
 import { decodeLeaderNotice } from "./node/leader-notice";
 
-// All decoders for messages from the broker. Each must return a value or throw DecodeError, because anyone who may
-// publish can send any bytes.
+// All decoders for messages from the broker. Each must return a value or throw DecodeError, because anyone
+// who may publish can send any bytes.
 
 const decoders: Record<string, (bytes: Uint8Array) => unknown> = {
   decodeBatchRequest,
@@ -113,7 +113,8 @@ const samples = [
 ];
 
 /**
- * A valid encoding with some bytes replaced and its end cut off. Decoders read much more of it than of random bytes.
+ * A valid encoding with some bytes replaced and its end cut off. Decoders read much more of it than of random
+ * bytes.
  */
 const corrupt = fc
   .record({

@@ -17,8 +17,8 @@ const FANOUT = "watch-fanout";
 const AGENT = "backup-agent";
 
 /**
- * The roles that may publish and subscribe to one subject. `subscribe` has the allowed queue group: its name, "none"
- * or "any".
+ * The roles that may publish and subscribe to one subject. `subscribe` has the allowed queue group: its name,
+ * "none" or "any".
  */
 export interface ExpectedPermission {
   readonly publish?: readonly BrokerRole[];
@@ -75,8 +75,8 @@ const METHODS: Readonly<Record<ApiService, readonly (readonly [string, readonly 
 };
 
 /**
- * The expected permissions for each subject, written independently of the table in broker-permissions.ts. A new
- * subject or node operation needs a line here too.
+ * The expected permissions for each subject, written independently of the table in broker-permissions.ts. A
+ * new subject or node operation needs a line here too.
  */
 export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly SubjectSample[] } = {
   raft: [

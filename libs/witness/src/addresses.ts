@@ -1,7 +1,10 @@
 /** The length limit of an address, because each membership change stores it several times. */
 const CHARACTERS_MAX = 512;
 
-/** Returns why a text is not a valid address of a witness store, or `undefined` if it is. It doesn't contact the store. */
+/**
+ * Returns why a text is not a valid address of a witness store, or `undefined` if it is. It doesn't contact
+ * the store.
+ */
 export function addressProblem(address: string): string | undefined {
   const url = URL.parse(address);
   const isDirectory = address.startsWith("file:///") && url?.search === "";

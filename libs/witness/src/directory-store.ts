@@ -1,9 +1,10 @@
 /**
  * Keeps the objects of a witness in a directory that all voters share.
  *
- * An object is a directory with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
- * server does a rename atomically, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
- * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the directory.
+ * An object is a directory with one empty file, whose name is its state. A claim renames the file `1.open` to
+ * `1.claimed-ID-ID`. The file server does a rename atomically, and only one rename finds the file. A lock
+ * file would be simpler, but its deletion would open the object again. Here, deleting anything in any order
+ * only makes the object missing. The voters' notes are further files in the directory.
  */
 import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,7 +20,10 @@ export class DirectoryStore implements WitnessStore {
   readonly #waiting = new Set<() => void>();
   #isBusy = false;
 
-  /** @param directory It is never created, because that would hide a mistyped path or a share that isn't mounted. */
+  /**
+   * @param directory It is never created, because that would hide a mistyped path or a share that isn't
+   *   mounted.
+   */
   constructor(private readonly directory: string) {}
 
   create(name: string, signal: AbortSignal): Promise<boolean> {
@@ -101,8 +105,9 @@ export class DirectoryStore implements WitnessStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /**
-   * Gives a new file or directory the group and the permissions of the directory, whatever the umask. The voters may run under different
-   * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
+   * Gives a new file or directory the group and the permissions of the directory, whatever the umask. The
+   * voters may run under different user ids. Many shares have no owners and refuse this. If it was needed,
+   * the test of the store fails.
    */
   async #inheritPermissions(path: string, modeMax: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
@@ -111,13 +116,17 @@ export class DirectoryStore implements WitnessStore {
       () => true,
       () => false,
     );
-    // Another group gets no more than all users. Bits are only added, because those of the group are also the mask of an ACL.
+    // Another group gets no more than all users. Bits are only added, because those of the group are also the
+    // mask of an ACL.
     const wantedMode = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
     if ((current.mode & wantedMode) !== wantedMode)
       await chmod(path, (current.mode & 0o777) | wantedMode).catch(() => undefined);
   }
 
-  /** Runs one request at a time. A network share that hangs then blocks only one of the few threads that Node has for all files. */
+  /**
+   * Runs one request at a time. A network share that hangs then blocks only one of the few threads that Node
+   * has for all files.
+   */
   async #runExclusively<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     if (this.#isBusy) await this.#waitInQueue(signal);

@@ -1,16 +1,24 @@
 /**
- * Progress notes record what a witness object can't: how far the cluster got, who is alive, and whether the store still accepts writes.
+ * Progress notes record what a witness object can't: how far the cluster got, who is alive, and whether the
+ * store still accepts writes.
  *
- * A half of the voters that claims an object asks nobody for a vote. So if its disk was rolled back, nothing would stop it from leading with old data. Therefore each voter keeps a note beside the object, with the last entry that it knows to be committed.
+ * A half of the voters that claims an object asks nobody for a vote. So if its disk was rolled back, nothing
+ * would stop it from leading with old data. Therefore each voter keeps a note beside the object, with the
+ * last entry that it knows to be committed.
  *
- * A note can only forbid a claim. One that is late, lost or corrupt leaves the protocol as it is without notes. And it forbids nothing that could have worked with intact disks, because a member that lacks a committed entry can't win an election anyway.
+ * A note can only forbid a claim. One that is late, lost or corrupt leaves the protocol as it is without
+ * notes. And it forbids nothing that could have worked with intact disks, because a member that lacks a
+ * committed entry can't win an election anyway.
  */
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { StoredObject, WitnessStore } from "./witness-store";
 
 export const NOTE_FORMAT = 1;
-/** How often a voter writes its note while its committed entry changes. A leader that misses a voter does so too, to show that it is alive. */
+/**
+ * How often a voter writes its note while its committed entry changes. A leader that misses a voter does so
+ * too, to show that it is alive.
+ */
 export const NOTE_INTERVAL_MS = 10_000;
 
 const NOTE_SCHEMA = z.object({
@@ -69,13 +77,17 @@ export async function readNotes(
   });
 }
 
-/** Returns a committed entry from the notes that the member lacks. Such an entry keeps the member from claiming this object, or from using its claim. */
+/**
+ * Returns a committed entry from the notes that the member lacks. Such an entry keeps the member from
+ * claiming this object, or from using its claim.
+ */
 export function forbiddingEntry<Entry>(
   object: { readonly kind: StoredObject["kind"] | "unknown"; readonly half?: readonly bigint[] },
   notedEntries: readonly Entry[],
   member: { readonly id: bigint; readonly lacks: (entry: Entry) => boolean },
 ): Entry | undefined {
-  // A claim of the other half is of no use to this member anyway. The member must learn of that claim, or it would keep trying to claim.
+  // A claim of the other half is of no use to this member anyway. The member must learn of that claim, or it
+  // would keep trying to claim.
   const couldUse = object.kind === "open" || object.half?.includes(member.id) === true;
   return couldUse ? notedEntries.find(member.lacks) : undefined;
 }

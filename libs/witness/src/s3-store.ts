@@ -1,10 +1,11 @@
 /**
- * Keeps the objects of a witness in a bucket. An object is a small JSON text, and a claim replaces it on the condition that its ETag is
- * unchanged.
+ * Keeps the objects of a witness in a bucket. An object is a small JSON text, and a claim replaces it on the
+ * condition that its ETag is unchanged.
  *
- * That would be enough with Amazon's S3. But many releases of MinIO ignore the condition if the key is missing, so a late claim could bring a
- * deleted object back for the wrong half. So each object has a *marker* beside it, which is written first and deleted first, and which no
- * claim writes. A claim counts only if the marker still exists afterwards. The same holds for the voters' notes, which are further keys.
+ * That would be enough with Amazon's S3. But many releases of MinIO ignore the condition if the key is
+ * missing, so a late claim could bring a deleted object back for the wrong half. So each object has a
+ * *marker* beside it, which is written first and deleted first, and which no claim writes. A claim counts
+ * only if the marker still exists afterwards. The same holds for the voters' notes, which are further keys.
  */
 import {
   DeleteObjectCommand,
@@ -18,7 +19,10 @@ import { hexId, parseHexId, pause } from "@quorate/base";
 import * as z from "zod";
 import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
-/** The schema of an object. The name is part of the content, so no two objects have the same ETag, and a copy of another object is not taken for this one. */
+/**
+ * The schema of an object. The name is part of the content, so no two objects have the same ETag, and a copy
+ * of another object is not taken for this one.
+ */
 const OBJECT_SCHEMA = z.object({
   format: z.literal(WITNESS_FORMAT),
   name: z.string(),
@@ -28,14 +32,26 @@ const OBJECT_SCHEMA = z.object({
 type Content = z.infer<typeof OBJECT_SCHEMA>;
 type Condition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
 
-/** The timeout and the retry delay of requests. The delay is short, because the cluster's writes wait for a claim. */
+/**
+ * The timeout and the retry delay of requests. The delay is short, because the cluster's writes wait for a
+ * claim.
+ */
 const LIMITS = { idleMs: 10_000, firstPauseMs: 20 };
-/** The attempts for each request. The second one is for a connection that the server has closed while it was idle. Raft repeats what fails again. */
+/**
+ * The attempts for each request. The second one is for a connection that the server has closed while it was
+ * idle. Raft repeats what fails again.
+ */
 const ATTEMPTS = 2;
-/** The responses to a condition that doesn't hold: the object is missing, another write is under way, or the object has changed. */
+/**
+ * The responses to a condition that doesn't hold: the object is missing, another write is under way, or the
+ * object has changed.
+ */
 const CONDITION_FAILED: readonly unknown[] = [404, 409, 412];
 
-/** The delay after a throttled request. Cloudflare R2 accepts one write a second to each key, and responds to the others with 429. Amazon responds with "SlowDown". */
+/**
+ * The delay after a throttled request. Cloudflare R2 accepts one write a second to each key, and responds to
+ * the others with 429. Amazon responds with "SlowDown".
+ */
 const THROTTLE_DELAY_MS = 1000;
 
 /** @throws The bucket can't be used now. */
@@ -45,7 +61,10 @@ export async function openS3Store(address: URL, warn?: (text: string) => void): 
 }
 
 class S3Store implements WitnessStore {
-  /** True if the server needs ETags without quotes in conditions. Ceph and others send an ETag in quotes, but never find it equal in that form. */
+  /**
+   * True if the server needs ETags without quotes in conditions. Ceph and others send an ETag in quotes, but
+   * never find it equal in that form.
+   */
   #needsUnquotedEtag = false;
   /** The objects for which a swap is under way. */
   readonly #swapping = new Set<string>();
@@ -87,8 +106,9 @@ class S3Store implements WitnessStore {
       (await this.#get(objectKey(name), signal))?.ETag === version;
     const put = (IfMatch: string): Promise<unknown> => {
       let attempts = 0;
-      // Concurrent swaps that are throttled would take a second each, so they give up once the object has changed. The first one
-      // always lets the server decide. Otherwise the test of a store couldn't find a server that throttles and ignores the condition.
+      // Concurrent swaps that are throttled would take a second each, so they give up once the object has
+      // changed. The first one always lets the server decide. Otherwise the test of a store couldn't find a
+      // server that throttles and ignores the condition.
       const attempt = async (): Promise<unknown> => {
         attempts += 1;
         const shouldTry = isFirst || attempts === 1 || (await isUnchanged());
@@ -106,7 +126,8 @@ class S3Store implements WitnessStore {
     try {
       const etag = this.#needsUnquotedEtag ? unquoted(version) : version;
       let outcome = await put(etag);
-      // Another server might ignore a condition without quotes. So that form is used only after a refusal that was wrong.
+      // Another server might ignore a condition without quotes. So that form is used only after a refusal
+      // that was wrong.
       if (outcome === 412 && etag !== unquoted(version) && (await isUnchanged())) {
         outcome = await put(unquoted(version));
         this.#needsUnquotedEtag ||= outcome === "written";
@@ -215,7 +236,10 @@ async function retryWhileThrottled<T>(request: () => Promise<T>, signal: AbortSi
   }
 }
 
-/** Returns the key of an object's marker. It sorts before the object's key, so a tool that empties the bucket deletes it first too. */
+/**
+ * Returns the key of an object's marker. It sorts before the object's key, so a tool that empties the bucket
+ * deletes it first too.
+ */
 function markerKey(name: string): string {
   return `${name}.exists`;
 }

@@ -45,7 +45,8 @@ describe("the test of a store", () => {
     Object.assign(store, faulty(store));
     const error = await testAsVoters(store, store).catch((thrown: unknown) => thrown);
     expect(String(error)).toMatch(reason);
-    // A share that is unmounted for a moment can cause any other fault, so only this one is never tested again.
+    // A share that is unmounted for a moment can cause any other fault, so only this one is never tested
+    // again.
     expect(error instanceof TwoWinnersError).toBe(/concurrent|\$$/.test(reason.source));
     expect(store.objects.size).toBe(0);
   });

@@ -1,13 +1,17 @@
 /**
- * Tests a store before a cluster relies on it. Some S3 servers accept a condition and ignore it. Others check it, and then write without a
- * lock. And a path may lead to another directory on each machine. With any of them, both halves of a cluster could win the same object.
+ * Tests a store before a cluster relies on it. Some S3 servers accept a condition and ignore it. Others check
+ * it, and then write without a lock. And a path may lead to another directory on each machine. With any of
+ * them, both halves of a cluster could win the same object.
  *
- * So the conditions are tried one by one, and then all voters race for some objects. A test can't prove a store right, but these faults
- * show in most races.
+ * So the conditions are tried one by one, and then all voters race for some objects. A test can't prove a
+ * store right, but these faults show in most races.
  */
 import type { StoredObject, WitnessStore } from "./witness-store";
 
-/** What one voter has seen in a race. Each swap claims the object for a fictitious half, which is only a number. */
+/**
+ * What one voter has seen in a race. Each swap claims the object for a fictitious half, which is only a
+ * number.
+ */
 export interface RaceResult {
   readonly isMissing: boolean;
   /** The halves whose swap the store has accepted, and the one that the voter has read afterwards. */
@@ -20,7 +24,10 @@ export interface Contender {
   contend(object: string, halves: readonly bigint[]): Promise<RaceResult>;
 }
 
-/** How many objects are raced for at once, and in how many rounds. The test then takes about 25 round trips to the store. */
+/**
+ * How many objects are raced for at once, and in how many rounds. The test then takes about 25 round trips to
+ * the store.
+ */
 const RACES = { atOnce: 8, rounds: 3 };
 const SWAPS_PER_VOTER = 3;
 
@@ -43,7 +50,8 @@ export async function contend(
  * Tests that a store enforces conditional writes, and that all voters share it.
  *
  * @param prefix The prefix of the names of the test's objects. It is used only once.
- * @throws {TwoWinnersError} The store must not be used. Any other error may be temporary, as when a share was unmounted during the test.
+ * @throws {TwoWinnersError} The store must not be used. Any other error may be temporary, as when a share was
+ *   unmounted during the test.
  */
 export async function testStore(
   store: WitnessStore,
@@ -60,7 +68,8 @@ export async function testStore(
       await store.delete(name, signal).catch(() => undefined);
     }
   };
-  // A store that somebody empties meanwhile seems to ignore conditions. So a fault doesn't count if an untouched object is gone too.
+  // A store that somebody empties meanwhile seems to ignore conditions. So a fault doesn't count if an
+  // untouched object is gone too.
   await withObject("untouched", async (untouched) => {
     try {
       await settleAll([
@@ -157,5 +166,8 @@ class UnfitStoreError extends Error {
   }
 }
 
-/** The store has accepted two claims of one object. It may do that only now and then, so a later test that passes doesn't clear it. */
+/**
+ * The store has accepted two claims of one object. It may do that only now and then, so a later test that
+ * passes doesn't clear it.
+ */
 export class TwoWinnersError extends UnfitStoreError {}

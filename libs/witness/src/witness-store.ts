@@ -3,7 +3,10 @@ export const WITNESS_FORMAT = 1;
 /** No voter writes a larger object or note. A larger one counts as unreadable. */
 export const CONTENT_BYTES_MAX = 4096;
 
-/** The state of a witness object in a store. Anything that isn't a complete object of this name counts as missing, and so grants nothing. */
+/**
+ * The state of a witness object in a store. Anything that isn't a complete object of this name counts as
+ * missing, and so grants nothing.
+ */
 export type StoredObject =
   /** `version` is the condition for a swap. */
   | { readonly kind: "open"; readonly version: string }
@@ -12,9 +15,11 @@ export type StoredObject =
   | { readonly kind: "missing" };
 
 /**
- * Holds the objects of a witness. An object is created open, and is claimed at most once. What a method reports is durable.
+ * Holds the objects of a witness. An object is created open, and is claimed at most once. What a method
+ * reports is durable.
  *
- * Each method throws if the store fails or `signal` ends the wait. Its effect may then have happened, or may still happen.
+ * Each method throws if the store fails or `signal` ends the wait. Its effect may then have happened, or may
+ * still happen.
  */
 export interface WitnessStore extends AsyncDisposable {
   /** @returns False if an object has this name already. That object stays as it is. */
@@ -29,7 +34,10 @@ export interface WitnessStore extends AsyncDisposable {
   /** Also deletes its notes. Succeeds also if there is no such object. */
   delete(name: string, signal: AbortSignal): Promise<void>;
   readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined>;
-  /** Replaces a voter's note, with the permissions that a claim needs. Leaves nothing behind if the object is missing. */
+  /**
+   * Replaces a voter's note, with the permissions that a claim needs. Leaves nothing behind if the object is
+   * missing.
+   */
   writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void>;
 }
 

@@ -9,7 +9,10 @@ export interface WitnessStoresDependencies {
 
 /** The timeout of a request to a store. Raft doesn't wait that long, but sends new requests meanwhile. */
 export const WITNESS_REQUEST_MS = 10_000;
-/** The most stores that are kept open. Two are in use while the witness moves. Others were mistyped, or have only old objects. */
+/**
+ * The most stores that are kept open. Two are in use while the witness moves. Others were mistyped, or have
+ * only old objects.
+ */
 const STORES_MAX = 4;
 
 /** Keeps the stores of the witness open, and gives each use of them a deadline. */

@@ -5,7 +5,9 @@ import { text } from "node:stream/consumers";
 
 /** How a server differs from Amazon's S3. */
 export interface S3Quirks {
-  /** Each key takes one write or deletion in this time, even one whose condition fails. Cloudflare R2 has 1000. */
+  /**
+   * Each key takes one write or deletion in this time, even one whose condition fails. Cloudflare R2 has 1000.
+   */
   readonly writeIntervalMs?: number;
   /** Throttles with Amazon's 503 "SlowDown" instead of 429. */
   readonly saysSlowDown?: boolean;

@@ -39,8 +39,8 @@ const requestSchema = z.strictObject({
 });
 
 /**
- * Serves `quorate.<cluster>.backup.now` and `.status` in JSON. Only the active agent does so, because a standby agent has no list of
- * the backups.
+ * Serves `quorate.<cluster>.backup.now` and `.status` in JSON. Only the active agent does so, because a
+ * standby agent has no list of the backups.
  */
 export class AgentServer {
   #service: Promise<ServiceHandle> | undefined;
@@ -88,7 +88,8 @@ export class AgentServer {
     if (reply === undefined) return;
     // Plain NATS clients don't put parts together.
     const to: ReplyTarget = { reply, whole: !takesParts(message) };
-    // Service discovery shows the text to everybody, so only the caller gets the part that is from its request.
+    // Service discovery shows the text to everybody, so only the caller gets the part that is from its
+    // request.
     const refuse = (code: number, text: string, privateDetail = ""): void => {
       failed(text);
       this.#refuse(to, code, text + privateDetail);

@@ -46,7 +46,10 @@ export interface AgentStatus extends Pick<
   readonly running: string | undefined;
   readonly late: boolean;
   readonly continuous: boolean;
-  /** The age of the oldest write that no restorable backup has, in milliseconds; 0: there is none. Missing until a member has answered. */
+  /**
+   * The age of the oldest write that no restorable backup has, in milliseconds; 0: there is none. Missing
+   * until a member has answered.
+   */
   readonly lagMs?: number | undefined;
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
@@ -54,7 +57,9 @@ export interface AgentStatus extends Pick<
   readonly next: Readonly<Record<BackupKind | "verify", number | undefined>>;
 }
 
-/** The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others. */
+/**
+ * The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others.
+ */
 export type BackupNotice =
   /** `share` is the part of this phase that is done, from 0 to 1, if that is known. */
   | {
@@ -63,7 +68,9 @@ export type BackupNotice =
       readonly bytes: number;
       readonly share?: number;
     }
-  /** `hasLeader` is false if no quorum has confirmed the state, so the backups may lack acknowledged writes. */
+  /**
+   * `hasLeader` is false if no quorum has confirmed the state, so the backups may lack acknowledged writes.
+   */
   | { readonly kind: "made"; readonly backup: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "failed"; readonly reason: string };

@@ -220,7 +220,9 @@ describe("BackupAgent", () => {
     const lease = (ttl: number, remaining: number) =>
       row("lease", Buffer.alloc(9, 1), Buffer.alloc(24).fill(ttl, 7, 8).fill(remaining, 23));
 
-    /** Returns the backups after the cluster has applied an entry that does `change`, and has then been idle. */
+    /**
+     * Returns the backups after the cluster has applied an entry that does `change`, and has then been idle.
+     */
     async function after(change: (bed: TestBed) => unknown): Promise<string[]> {
       const bed = new TestBed();
       bed.cluster.rows = [lease(200, 0)];

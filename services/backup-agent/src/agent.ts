@@ -81,7 +81,10 @@ const POLL_INTERVAL_MS = 1000;
 const RUN_STUCK_MS = 60 * 60 * 1000;
 const RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
-/** A segment without progress for this long is stuck in the store. An unresponsive member would have failed it earlier. */
+/**
+ * A segment without progress for this long is stuck in the store. An unresponsive member would have failed it
+ * earlier.
+ */
 const SEGMENT_STUCK_MS = 20_000;
 
 /** Backs up a cluster while it is the active agent. */
@@ -218,7 +221,10 @@ export class BackupAgent {
     });
   }
 
-  /** Says that backups are late, and why; `undefined` if they are not. A standby agent reports nothing: the active one does. */
+  /**
+   * Says that backups are late, and why; `undefined` if they are not. A standby agent reports nothing: the
+   * active one does.
+   */
   get fault(): string | undefined {
     return this.#election.role === "standby" ? undefined : this.#health.lateness;
   }
@@ -331,7 +337,10 @@ export class BackupAgent {
     this.#server.close().catch((error: unknown) => logger.warn("cannot stop serving requests", { error }));
   }
 
-  /** Polls the cluster, and records its newest revision with the time, so that it can be restored to a time. A continuous backup then stores the changes. */
+  /**
+   * Polls the cluster, and records its newest revision with the time, so that it can be restored to a time. A
+   * continuous backup then stores the changes.
+   */
   async #poll(): Promise<void> {
     if (this.#election.role !== "active" || this.#isPolling) return;
     this.#isPolling = true;
@@ -339,11 +348,13 @@ export class BackupAgent {
       const last = this.#catalog.ownHistory?.ownBackups.at(-1);
       const view = await this.#source.survey();
       const time = this.dependencies.wall.wallNow();
-      // Without a leader and an up-to-date view the revision may be stale, and a restore to this time would treat it as exact.
+      // Without a leader and an up-to-date view the revision may be stale, and a restore to this time would
+      // treat it as exact.
       const addTimestamp = (): void => {
         if (view.hasLeader && view.isCurrent) this.#timestamps.add(time, view);
       };
-      // A timestamp with the revision of the last segment also asserts that users, roles and quotas were unchanged. Only a comparison shows that, so `step` adds it.
+      // A timestamp with the revision of the last segment also asserts that users, roles and quotas were
+      // unchanged. Only a comparison shows that, so `step` adds it.
       if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
       this.#evidence.observe(view, last);
       if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);

@@ -12,7 +12,9 @@ export interface MadeBackup {
 export class BackupEvents {
   #failures = { id: "", count: 0 };
 
-  /** @param processId The key under which this process counts its failures. It must differ between processes. */
+  /**
+   * @param processId The key under which this process counts its failures. It must differ between processes.
+   */
   constructor(
     private readonly processId: string,
     private readonly location: string,

@@ -14,8 +14,8 @@ const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000,
 const INTERVAL_MS_MIN = 1000;
 
 /**
- * Returns the schedule for a cron pattern of five fields, or of six that begin with the seconds. `0/5`, `@daily` and its siblings, and
- * `@every 1h30m` are possible, too.
+ * Returns the schedule for a cron pattern of five fields, or of six that begin with the seconds. `0/5`,
+ * `@daily` and its siblings, and `@every 1h30m` are possible, too.
  *
  * @throws {TypeError} The pattern or the time zone is invalid; see {@link cronFault}.
  */
@@ -26,7 +26,11 @@ export function cronSchedule(pattern: string, timeZone: string): RunSchedule {
   return { after: (time) => cron.nextRun(new Date(time))?.getTime() };
 }
 
-/** Says what is wrong with a pattern; `undefined` if it is valid. @param now Milliseconds since 1970. */
+/**
+ * Says what is wrong with a pattern; `undefined` if it is valid.
+ *
+ * @param now Milliseconds since 1970.
+ */
 export function cronFault(pattern: string, timeZone: string, now = Date.now()): string | undefined {
   try {
     const next = cronSchedule(pattern, timeZone).after(now);

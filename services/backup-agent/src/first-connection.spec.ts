@@ -12,7 +12,11 @@ const REFUSED = failure("refused", "broker-refused");
 const DENIED = failure("denied", "broker-denied");
 const FILE = { brokerCredentials: "backup.nkey" };
 
-/** Each attempt takes a minute, and fails with the next error. @returns The reasons for waiting, then the result. */
+/**
+ * Each attempt takes a minute, and fails with the next error.
+ *
+ * @returns The reasons for waiting, then the result.
+ */
 async function courseOf(
   options: FirstConnectionOptions,
   errors: Error[],

@@ -19,8 +19,8 @@ export interface FirstConnectionDependencies {
 const PAUSE_MS = 1000;
 
 /**
- * Waits for a broker that accepts the agent. A member that starts beside the agent may need minutes to start its broker, and writes a
- * new secret for it.
+ * Waits for a broker that accepts the agent. A member that starts beside the agent may need minutes to start
+ * its broker, and writes a new secret for it.
  *
  * @returns `undefined` if `signal` was aborted.
  * @throws The error of `connect`, if waiting can't help or the time is over.
@@ -40,7 +40,8 @@ export async function waitForBroker(
       const mayBeTransient =
         code === "broker-unreachable" ||
         (code === "broker-refused" && brokerCredentials !== undefined) ||
-        // The file of the secret is empty for a moment while a member writes it, so an invalid one is read twice.
+        // The file of the secret is empty for a moment while a member writes it, so an invalid one is read
+        // twice.
         (code === "broker-access" && (cause?.code === "ENOENT" || reason !== lastReason));
       if (!mayBeTransient || clock.now() >= deadline) throw error;
       if (reason !== lastReason) waiting(reason);

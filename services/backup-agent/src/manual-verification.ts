@@ -13,8 +13,9 @@ export interface ManualVerification {
 }
 
 /**
- * Adds the outcome of `quorate backup verify` to the timeline, unless the backups are those of another cluster with the same name.
- * The event names no target, because a gateway of 0.4.0 shows events of unknown kinds to all users.
+ * Adds the outcome of `quorate backup verify` to the timeline, unless the backups are those of another
+ * cluster with the same name. The event names no target, because a gateway of 0.4.0 shows events of unknown
+ * kinds to all users.
  *
  * @throws {SourceError} No member answered.
  */

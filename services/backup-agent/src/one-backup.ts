@@ -38,7 +38,11 @@ export interface OneBackupOptions {
   readonly bytesPerSecondMax: number | undefined;
 }
 
-/** Makes one backup without an agent, for `quorate backup now --target`. @throws As {@link BackupRun} does. */
+/**
+ * Makes one backup without an agent, for `quorate backup now --target`.
+ *
+ * @throws As {@link BackupRun} does.
+ */
 export async function makeBackup(
   { cluster, target, kind, acceptsLoss: beginsAnew, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
   dependencies: { readonly transport: Transport; readonly store: BlobStore; readonly logger: Logger },

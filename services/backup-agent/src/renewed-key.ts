@@ -6,7 +6,10 @@ import type { Logger } from "@quorate/telemetry";
 /** Matches a half-written key: 32 hexadecimal digits have the same length as a raw key. */
 const HALF_KEY = /^[0-9a-f]{32}$/i;
 
-/** Watches the key file, and passes on the new key when it is replaced. Otherwise backups would go on with a key that may exist only in memory. */
+/**
+ * Watches the key file, and passes on the new key when it is replaced. Otherwise backups would go on with a
+ * key that may exist only in memory.
+ */
 export function followKeyFile(
   path: string,
   first: BackupKey,

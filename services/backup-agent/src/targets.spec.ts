@@ -302,7 +302,11 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
 describe.each(Object.entries(MODES))("a %s agent with a target in S3", (_, mode) => {
   const key = new BackupKey(new Uint8Array(32));
 
-  /** Runs one agent after the other, each with a new revision to back up. @returns What the last one has done. */
+  /**
+   * Runs one agent after the other, each with a new revision to back up.
+   *
+   * @returns What the last one has done.
+   */
   async function afterAgents(...agents: Partial<AgentOptions>[]) {
     const bed = new TestBed();
     const count = async () => (await Readable.from(bed.store.list("")).toArray()).length;

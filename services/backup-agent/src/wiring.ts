@@ -46,7 +46,10 @@ import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
 const TRANSFER_ID_LIMIT = 2 ** 47;
-/** Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load the broker. */
+/**
+ * Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load
+ * the broker.
+ */
 const RECONNECT_MS = 1000;
 
 /**
@@ -67,7 +70,8 @@ export async function startAgent(
     environment.logger.warn("backups can be made, but not verified", { error });
   }
   const stopping = new AbortController();
-  // `--force-new-cluster` begins an unrelated cluster, and nobody restarts the agents for it. `BackupRun` checks the data.
+  // `--force-new-cluster` begins an unrelated cluster, and nobody restarts the agents for it. `BackupRun`
+  // checks the data.
   const running = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
     startForCluster(options, environment, binding, isUnrelated, stopping.signal),
   );
@@ -110,7 +114,8 @@ async function startForCluster(
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   const warn = (reason: string): void => logger.warn("a setting of the target is ignored", { reason });
   const target = await locateBlobStore(options.target, { create: true, warn });
-  // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of its Service.
+  // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of
+  // its Service.
   const store = stack.use(new DeferredBlobStore(target));
   const cluster = parseClusterName(options.cluster);
   const encryption = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };

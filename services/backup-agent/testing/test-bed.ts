@@ -14,7 +14,9 @@ export const NOON = Date.UTC(2026, 10, 23, 12);
 export const SECOND = 1000;
 export const MINUTE = 60 * SECOND;
 
-/** Returns a tracer that records each span at its end, as `parent/name`, followed by `failed` after an error. */
+/**
+ * Returns a tracer that records each span at its end, as `parent/name`, followed by `failed` after an error.
+ */
 function recordingTracer(ended: string[]): Tracer {
   const start = (name: string, parent: TraceContext | undefined): Span => {
     const path = `${parent === undefined ? "" : `${parent}/`}${name.replace("backup-agent ", "")}`;
@@ -90,7 +92,10 @@ export class TestBed {
     return agent;
   }
 
-  /** Advances the virtual time. It takes small steps while an agent works, so that answers come before their deadlines. */
+  /**
+   * Advances the virtual time. It takes small steps while an agent works, so that answers come before their
+   * deadlines.
+   */
   async pass(ms: number, busyStepMs = 50): Promise<void> {
     for (const end = this.time.now() + ms; this.time.now() < end;) {
       const isBusy = this.#agents.some(({ running }) => running !== undefined);
@@ -124,7 +129,11 @@ export class TestBed {
     }
   }
 
-  /** Requests a backup. @returns The notices received so far; it grows. */
+  /**
+   * Requests a backup.
+   *
+   * @returns The notices received so far; it grows.
+   */
   requestBackup(full: boolean, headers?: Record<string, string>, bytesPerSecond?: number): BackupNotice[] {
     return this.request({ full, bytesPerSecond }, headers);
   }

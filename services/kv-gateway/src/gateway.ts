@@ -96,11 +96,17 @@ export interface GatewayDependencies {
   readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
-  /** Is called with an unexpected exception while a request is read. Default: it is rethrown. See `FirstChecks`. */
+  /**
+   * Is called with an unexpected exception while a request is read. Default: it is rethrown. See
+   * `FirstChecks`.
+   */
   readonly onBug?: (error: unknown) => void;
 }
 
-/** The limit for concurrent calls of locks and elections, most of which wait for other clients. Further calls fail with "too many requests". */
+/**
+ * The limit for concurrent calls of locks and elections, most of which wait for other clients. Further calls
+ * fail with "too many requests".
+ */
 const RECIPE_CALLS_MAX = 10_000;
 
 /** The API and its actors, without servers and process. */
@@ -365,7 +371,10 @@ export class Gateway {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /** False if the other members may be cut off. Their gateways then stay in the queue group for a while, but don't respond. */
+  /**
+   * False if the other members may be cut off. Their gateways then stay in the queue group for a while, but
+   * don't respond.
+   */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }
@@ -409,7 +418,10 @@ function createCallListener(
   };
 }
 
-/** Returns the services for locks and elections. These change keys for their callers, which the audit log must show. */
+/**
+ * Returns the services for locks and elections. These change keys for their callers, which the audit log must
+ * show.
+ */
 function recipeServices(
   { kv, lease }: Pick<Gateway, "kv" | "lease">,
   audit: RequestAudit | undefined,

@@ -1,11 +1,14 @@
 /**
- * The version of etcd that clients see. They derive features from it: kube-apiserver needs at least 3.5.13 for progress requests. It must
- * be plain `X.Y.Z`, because some clients parse each part as a number. Vulnerability scanners judge by it, so it is the newest patch of the
- * minor version whose whole API is served.
+ * The version of etcd that clients see. They derive features from it: kube-apiserver needs at least 3.5.13
+ * for progress requests. It must be plain `X.Y.Z`, because some clients parse each part as a number.
+ * Vulnerability scanners judge by it, so it is the newest patch of the minor version whose whole API is
+ * served.
  */
 export const ETCD_COMPATIBLE_VERSION = "3.6.17";
 
-/** The cluster version that clients see: the oldest minor version that all members of an etcd cluster support. */
+/**
+ * The cluster version that clients see: the oldest minor version that all members of an etcd cluster support.
+ */
 export const ETCD_CLUSTER_VERSION = "3.6.0";
 
 /** The storage version that clients see. */

@@ -36,7 +36,10 @@ import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
 
-/** The total size of the large JSON bodies that are read at the same time. Parsing JSON blocks all other clients, so this is small even with much memory. */
+/**
+ * The total size of the large JSON bodies that are read at the same time. Parsing JSON blocks all other
+ * clients, so this is small even with much memory.
+ */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
 
 export interface GatewayEnvironment extends Pick<InspectionDependencies, "setStatusReportSource"> {
@@ -46,7 +49,10 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** The binding to one cluster. A gateway that runs as a separate service has it in place of `clusterIdentity`. */
+  /**
+   * The binding to one cluster. A gateway that runs as a separate service has it in place of
+   * `clusterIdentity`.
+   */
   readonly binding?: ClusterBinding | undefined;
   /** True if the home member runs in another process, where it can be replaced. */
   readonly tracksHomeMember?: boolean;
@@ -68,7 +74,10 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   readonly weaknesses?: GatewaySecurity["weaknesses"];
   /** Further certificates of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
-  /** Called when the broker forbids something that the gateway needs. The process must end. May be called several times. */
+  /**
+   * Called when the broker forbids something that the gateway needs. The process must end. May be called
+   * several times.
+   */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
@@ -78,8 +87,8 @@ export interface RunningGateway {
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
   /**
-   * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to `shutdownGraceMs` for running ones, and
-   * closes everything. Idempotent.
+   * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to
+   * `shutdownGraceMs` for running ones, and closes everything. Idempotent.
    */
   stop(): Promise<void>;
 }
@@ -89,7 +98,10 @@ const CONNECTION = { service: "kv-gateway", role: "gateway" } as const;
 const IDLE_CHECK_MS = 10;
 /** Additional time for the last responses to reach gRPC clients. */
 const RESPONSE_DRAIN_MS = 200;
-/** How long a stopping gateway waits so that requests already on their way to its own subjects learn that they were not carried out. */
+/**
+ * How long a stopping gateway waits so that requests already on their way to its own subjects learn that they
+ * were not carried out.
+ */
 const REQUEST_DRAIN_MS = 100;
 
 /**
@@ -396,7 +408,10 @@ function discoveryMetadata(options: GatewayProcessOptions): Readonly<Record<stri
   };
 }
 
-/** Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to handle. */
+/**
+ * Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to
+ * handle.
+ */
 function failureLog(logger: Logger): FailureListener {
   return (method, { code, message }, unknownOutcome, traceparent) => {
     if (unknownOutcome)

@@ -1,6 +1,9 @@
 import { concatBytes, invariant } from "@quorate/base";
 
-/** Joins the parts of a stream's responses as a gRPC client does, and checks that they have the announced size. */
+/**
+ * Joins the parts of a stream's responses as a gRPC client does, and checks that they have the announced
+ * size.
+ */
 export class ResponseJoiner {
   readonly #parts: Uint8Array[] = [];
   #missingBytes = 0;

@@ -65,7 +65,10 @@ export interface ScriptedNodeOptions {
 
 const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(NO_AUTH) }).finish();
 
-/** A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the requests. */
+/**
+ * A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the
+ * requests.
+ */
 export class ScriptedNode {
   readonly proposals: RecordedProposal[] = [];
   readonly reads: RecordedRead[] = [];
@@ -232,7 +235,10 @@ export class ScriptedNode {
   }
 }
 
-/** Returns a node response with a distinct result for each command: a PutResponse with the revision `first`, `first` + 1, … */
+/**
+ * Returns a node response with a distinct result for each command: a PutResponse with the revision `first`,
+ * `first` + 1, …
+ */
 export function acceptAll(count: number, first = 2): NodeResponse {
   const results = Array.from({ length: count }, (_, index) => ({
     ok: true as const,
@@ -241,7 +247,10 @@ export function acceptAll(count: number, first = 2): NodeResponse {
   return { kind: "results", results };
 }
 
-/** Returns the response to a delete that returns `count` values of 1 MiB. The values are a large response with the id 7. */
+/**
+ * Returns the response to a delete that returns `count` values of 1 MiB. The values are a large response with
+ * the id 7.
+ */
 export function largeDeletion(node: ScriptedNode, count: number): NodeResponse {
   const { DeleteRangeResponse } = etcdserverpb;
   const prevKvs = Array.from({ length: count }, (_, index) => ({

@@ -25,7 +25,10 @@ import type { ScriptedNode } from "./scripted-node";
 
 const TERM = 5;
 
-/** Gives all scripted nodes one real state machine, so that they keep keys and leases. A fan-out delivers its changes. */
+/**
+ * Gives all scripted nodes one real state machine, so that they keep keys and leases. A fan-out delivers its
+ * changes.
+ */
 export class SharedStore {
   readonly #store = new MemoryKeyValueStore<StateColumn>(new MemoryDisk<StateColumn>(STATE_COLUMNS));
   readonly #stateMachine = new StateMachine({}, { view: this.#store });

@@ -9,8 +9,8 @@ export const CURRENT_REVISION = 500;
 const encoder = new ResponseEncoder({ clusterId: 0xc1n, memberId: 1n });
 
 /**
- * Serves reads as a node with the keys k00000, k00001, … that reads a few keys at a time, and records the requests. With `keysAtOnce` 0
- * it acts like a node that is busy with other reads.
+ * Serves reads as a node with the keys k00000, k00001, … that reads a few keys at a time, and records the
+ * requests. With `keysAtOnce` 0 it acts like a node that is busy with other reads.
  */
 export class SlicedStore {
   readonly requests: string[] = [];

@@ -28,7 +28,10 @@ export const LONG_LIMITS: TimeLimits = { bodyMs: 60_000, headersMs: 60_000 };
 /** Short enough for specs that wait until the limits pass. */
 export const SHORT_LIMITS: TimeLimits = { bodyMs: 200, headersMs: 100 };
 
-/** A client port with both servers and real sockets. The nodes behind the gateway are scripted, and the first one leads. */
+/**
+ * A client port with both servers and real sockets. The nodes behind the gateway are scripted, and the first
+ * one leads.
+ */
 export class TestHttpApi implements AsyncDisposable {
   readonly parts: TestGateway = testGateway({ clock: systemClock, scheduler: systemScheduler });
   /** The fault that the health check of the member in this process reports. */

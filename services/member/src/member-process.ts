@@ -47,7 +47,10 @@ export interface MemberProcessDependencies extends Pick<MemberHostDependencies, 
   readonly notices: ServiceManagerNotifier;
 }
 
-/** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
+/**
+ * Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as
+ * its child.
+ */
 export class MemberProcess {
   readonly #logger: Logger;
   readonly #host: MemberHost;
@@ -58,11 +61,14 @@ export class MemberProcess {
     private readonly dependencies: MemberProcessDependencies,
   ) {
     this.#logger = dependencies.logger;
-    // A direct connection has no certificate to check, only a secret that came through the brokers. So a revocation ends all direct connections.
+    // A direct connection has no certificate to check, only a secret that came through the brokers. So a
+    // revocation ends all direct connections.
     this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#direct?.renew() });
   }
 
-  /** The current options. The host replaces them during the start, because some depend on the data directory. */
+  /**
+   * The current options. The host replaces them during the start, because some depend on the data directory.
+   */
   private get options(): MemberOptions {
     return this.#host.memberOptions;
   }
@@ -72,9 +78,11 @@ export class MemberProcess {
   }
 
   /**
-   * Finds out which member this is, and starts its broker. Waits for the other initial members of a new cluster.
+   * Finds out which member this is, and starts its broker. Waits for the other initial members of a new
+   * cluster.
    *
-   * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the process when the member ends.
+   * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the
+   *   process when the member ends.
    */
   async start(): Promise<NodeProcess> {
     const run = await this.#host.start();
@@ -82,7 +90,10 @@ export class MemberProcess {
     return this.#createNode(run);
   }
 
-  /** Keeps etcd from using the data directory, and marks etcd's files. Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
+  /**
+   * Keeps etcd from using the data directory, and marks etcd's files. Runs before the member accepts writes.
+   * A failure is only logged, so that a member can start on a full disk.
+   */
   #guardAgainstEtcd(): void {
     const directory = configuredDataDir(this.options);
     const attempt = (what: string, work: () => void): void => {
@@ -106,7 +117,8 @@ export class MemberProcess {
     const tracing = startTracing({ service: "quorate", instance: instanceId(name) }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
-    // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the responses would overtake them.
+    // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the
+    // responses would overtake them.
     const isOwn = (subject: string): boolean =>
       respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.

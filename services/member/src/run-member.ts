@@ -48,7 +48,11 @@ function refuseStart(reason: unknown, logger: Logger): never {
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-/** Makes this process end by the signal that stopped it, after a graceful shutdown, as etcd does. A shell then sees 143 after SIGTERM and 130 after SIGINT, and systemd a clean exit. A process with id 1, as in a container, can't kill itself, and exits with 0. */
+/**
+ * Makes this process end by the signal that stopped it, after a graceful shutdown, as etcd does. A shell then
+ * sees 143 after SIGTERM and 130 after SIGINT, and systemd a clean exit. A process with id 1, as in a
+ * container, can't kill itself, and exits with 0.
+ */
 function reraiseStopSignalOnExit(): void {
   let received: NodeJS.Signals | undefined;
   for (const signal of STOP_SIGNALS) process.once(signal, () => (received ??= signal));

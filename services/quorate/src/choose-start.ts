@@ -17,13 +17,19 @@ export type StartMode =
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
-/** The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl: for them, Quorate prints the name of its own command. */
+/**
+ * The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl: for them,
+ * Quorate prints the name of its own command.
+ */
 const ETCDCTL_PART_COMMANDS = [
   ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
   ...["endpoint", "snapshot", "defrag", "make-mirror"],
 ];
 
-/** Matches arguments that the command-line parser must handle or reject itself. U+FFFD marks an argument with bytes that aren't UTF-8. */
+/**
+ * Matches arguments that the command-line parser must handle or reject itself. U+FFFD marks an argument with
+ * bytes that aren't UTF-8.
+ */
 const NEEDS_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
 /** Decides from the command line which part of the program to load. */

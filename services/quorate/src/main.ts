@@ -5,7 +5,9 @@ import { chooseStart } from "./choose-start";
 import { runService } from "./run-service";
 import { limitYoungGeneration } from "./young-generation";
 
-// The build makes a separate bundle from each `*.part.ts`, with everything that the file imports. A process loads one part completely at its start, so it needs no installed file later. Each part has its own copy of every class: pass only plain values to a part.
+// The build makes a separate bundle from each `*.part.ts`, with everything that the file imports. A process
+// loads one part completely at its start, so it needs no installed file later. Each part has its own copy of
+// every class: pass only plain values to a part.
 
 async function main(): Promise<void> {
   nameProcess();
@@ -24,7 +26,10 @@ async function main(): Promise<void> {
   else commands.runCommandLine();
 }
 
-/** Enables Node's compile cache in the user's cache directory. Node's default is in /tmp, where another user could plant code. Without a writable home, commands are only slower. */
+/**
+ * Enables Node's compile cache in the user's cache directory. Node's default is in /tmp, where another user
+ * could plant code. Without a writable home, commands are only slower.
+ */
 function cacheCompiledCode(): void {
   const { XDG_CACHE_HOME, HOME } = process.env;
   const caches = XDG_CACHE_HOME || (HOME && join(HOME, ".cache"));

@@ -45,7 +45,10 @@ export function runProgram(makeProgram: ProgramMaker, conventions: Conventions =
     .then(exitIfDone);
 }
 
-/** Exits soon if the command has set its exit code. A connection to a hanging member must not keep the process alive. */
+/**
+ * Exits soon if the command has set its exit code. A connection to a hanging member must not keep the process
+ * alive.
+ */
 function exitIfDone(): void {
   if (process.exitCode === undefined) return;
   const flushAndExit = (): void =>
@@ -58,7 +61,8 @@ async function parseAndRun(
   { normalizeArgs, versionText }: Conventions,
 ): Promise<void> {
   const args = normalizeArgs(originalArgs());
-  // Overwrite the process title if it may show a password, because other users of the machine can see the arguments of every process.
+  // Overwrite the process title if it may show a password, because other users of the machine can see the
+  // arguments of every process.
   if (args.some(mayHoldPassword)) {
     process.title = `${invokedName()} ${args[0] ?? ""}`;
     nameProcess();
@@ -75,7 +79,10 @@ function mayHoldPassword(arg: string): boolean {
   return arg === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(arg);
 }
 
-/** Exits when standard output fails. After `| head` has exited, other programs die quietly from SIGPIPE, but Node would print a stack trace. */
+/**
+ * Exits when standard output fails. After `| head` has exited, other programs die quietly from SIGPIPE, but
+ * Node would print a stack trace.
+ */
 function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;

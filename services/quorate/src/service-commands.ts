@@ -25,9 +25,11 @@ const HELP: Readonly<Record<Service, ServiceHelp>> = {
 };
 
 /**
- * Returns a command for each service. The services parse their flags themselves, and `chooseStart` usually starts them without these commands.
+ * Returns a command for each service. The services parse their flags themselves, and `chooseStart` usually
+ * starts them without these commands.
  *
- * @param listsFlags For completion and manual pages. Listing the flags would slow the start of every other command.
+ * @param listsFlags For completion and manual pages. Listing the flags would slow the start of every other
+ *   command.
  */
 export function serviceCommands(listsFlags: boolean): Command[] {
   return SERVICES.map((service) => {

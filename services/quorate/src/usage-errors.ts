@@ -31,7 +31,10 @@ export function explainUsageErrors(
     explainUsageErrors(command, `${path} ${command.name()}`, exitCodeOf);
 }
 
-/** Rewrites an error message of commander in Quorate's style, and adds the replacement for an unknown etcdctl command. */
+/**
+ * Rewrites an error message of commander in Quorate's style, and adds the replacement for an unknown etcdctl
+ * command.
+ */
 export function usageErrorText(text: string): string {
   const [, first = "", rest = "", suggestion = ""] = /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];
   const sentence = `Error: ${first.toUpperCase()}${rest.replace(/\.$/, "")}.`;

@@ -5,7 +5,9 @@ const FLAG = "--max-semi-space-size";
 const SEMI_SPACE_MIB = 8;
 
 /**
- * Limits V8's young generation in the main thread. On a large machine V8 would take 128 MiB for it, whatever `--memory-limit` says. V8 reads the size only at its start, so a process without the flag re-executes itself with the flag, and keeps its process id.
+ * Limits V8's young generation in the main thread. On a large machine V8 would take 128 MiB for it, whatever
+ * `--memory-limit` says. V8 reads the size only at its start, so a process without the flag re-executes
+ * itself with the flag, and keeps its process id.
  *
  * @param argv0 The first argument of the command line after that.
  */

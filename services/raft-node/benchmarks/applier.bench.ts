@@ -18,8 +18,9 @@ import type { ApplierMessage, ApplierReport } from "../src/messages/applier-mess
 import { SnapshotHandler } from "../src/snapshots/snapshot-handler";
 
 /**
- * Measures the applier on RocksDB, from the bytes of a request to those of its response: its own processor time, that of the other threads,
- * which mostly flush and merge, and the bytes written to disk. Run the compiled file with node. Arguments: names of loads; default: all.
+ * Measures the applier on RocksDB, from the bytes of a request to those of its response: its own processor
+ * time, that of the other threads, which mostly flush and merge, and the bytes written to disk. Run the
+ * compiled file with node. Arguments: names of loads; default: all.
  */
 interface Load {
   readonly kind: "put" | "txn" | "get" | "list";

@@ -13,9 +13,9 @@ import { BackgroundPace } from "../src/disk/background-pace";
 import { BACKGROUND_WORK_DEFAULTS, BackgroundWork } from "../src/apply/background-work";
 
 /**
- * Measures how much physical compaction and hashes delay the applier. A batch of puts arrives every few milliseconds.
- * The benchmark compares how long it waits, with and without background work in the same run. Run the compiled file
- * with node. The numbers of rows are arguments.
+ * Measures how much physical compaction and hashes delay the applier. A batch of puts arrives every few
+ * milliseconds. The benchmark compares how long it waits, with and without background work in the same run.
+ * Run the compiled file with node. The numbers of rows are arguments.
  */
 const KEYS = 20_000;
 const BATCH = 100;

@@ -12,8 +12,8 @@ import { FEED_BYTES_MAX } from "../src/watch-feed/feed-source";
 import { encodeHistory, fitsFeed, withPreviousValues } from "../src/watch-feed/history";
 
 /**
- * Measures how long the applier needs for one part of a revision that deletes everything, and for the largest feed
- * batch. Run the compiled file with node.
+ * Measures how long the applier needs for one part of a revision that deletes everything, and for the largest
+ * feed batch. Run the compiled file with node.
  */
 const CASES = [
   { what: "300,000 small keys", keys: Number(process.argv[2] ?? 300_000), valueBytes: 10 },

@@ -13,9 +13,10 @@ import {
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 
 /**
- * Measures how long the applier needs for one request that deletes many keys: a prefix, and the keys of a lease. For
- * comparison it also measures the engine alone with the same rows, and the puts before, so the ratios hold on a slower
- * machine too. At the end it does the same with large values. Run the compiled file with node. The number of keys is an argument.
+ * Measures how long the applier needs for one request that deletes many keys: a prefix, and the keys of a
+ * lease. For comparison it also measures the engine alone with the same rows, and the puts before, so the
+ * ratios hold on a slower machine too. At the end it does the same with large values. Run the compiled file
+ * with node. The number of keys is an argument.
  */
 const BATCH = 1000;
 const VALUE = new Uint8Array(100).fill(7);

@@ -7,9 +7,9 @@ import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@qu
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 
 /**
- * Measures how long the applier needs for a put, and how many bytes the engine writes to disk for it, by size of the value:
- * first 1000 keys that are updated again and again, then new keys. At the end it reads ranges of 100 keys. Run the compiled
- * file with node. The number of puts is an argument.
+ * Measures how long the applier needs for a put, and how many bytes the engine writes to disk for it, by size
+ * of the value: first 1000 keys that are updated again and again, then new keys. At the end it reads ranges
+ * of 100 keys. Run the compiled file with node. The number of puts is an argument.
  */
 const VALUE_BYTES = [256, 1000, 2048, 10_000];
 const ROUNDS = 3;

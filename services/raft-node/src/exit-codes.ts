@@ -1,23 +1,36 @@
 /**
- * The exit codes of the process, for supervisors and operators. 2 means bad options. The others follow sysexits.h if it
- * has a matching code.
+ * The exit codes of the process, for supervisors and operators. 2 means bad options. The others follow
+ * sysexits.h if it has a matching code.
  */
 export const EXIT = {
-  /** An address to listen on is taken or missing, or the audit log can't be written. At boot, this often passes by itself. */
+  /**
+   * An address to listen on is taken or missing, or the audit log can't be written. At boot, this often
+   * passes by itself.
+   */
   cannotListen: 64,
   /** No broker answered in time, or a broker refused the login. */
   brokerUnavailable: 69,
-  /** A write or sync failed, a thread died, or something unforeseen ended the start. The disk is read again at the next start. */
+  /**
+   * A write or sync failed, a thread died, or something unforeseen ended the start. The disk is read again at
+   * the next start.
+   */
   storageFailed: 70,
   /** A bug broke a rule on which the safety of the replica depends. */
   invariantBroken: 71,
-  /** The data directory belongs to another member, is corrupt, or can't be opened. A restart does not help. */
+  /**
+   * The data directory belongs to another member, is corrupt, or can't be opened. A restart does not help.
+   */
   dataDirectory: 73,
-  /** The data are corrupt, and the member has fenced itself. It does not start until an operator has acted. */
+  /**
+   * The data are corrupt, and the member has fenced itself. It does not start until an operator has acted.
+   */
   fenced: 74,
   /** Another process uses this member's id or directory. */
   alreadyRunning: 75,
-  /** The broker forbids something that a member needs, rejects its credentials, or has unfit settings. An operator must correct that. */
+  /**
+   * The broker forbids something that a member needs, rejects its credentials, or has unfit settings. An
+   * operator must correct that.
+   */
   brokerDenied: 76,
   /** The cluster has removed this member for good. */
   memberRemoved: 77,

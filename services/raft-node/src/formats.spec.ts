@@ -25,8 +25,9 @@ import { SnapshotHandler } from "./snapshots/snapshot-handler";
 type Store = MemoryKeyValueStore<StateColumn>;
 
 describe("the formats of this build", () => {
-  // Before you change a number: read the comment at FORMATS, keep reading the older format, add it to docs/reference/formats.md, and pack data
-  // of the last release with tests/upgrades/data-and-members/make-data.ts.
+  // Before you change a number: read the comment at FORMATS, keep reading the older format, add it to
+  // docs/reference/formats.md, and pack data of the last release with
+  // tests/upgrades/data-and-members/make-data.ts.
   it("are these", () => {
     expect(FORMATS).toEqual({
       log: 2,

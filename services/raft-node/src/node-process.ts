@@ -47,13 +47,18 @@ interface LifecycleResult {
 }
 
 export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quarantined"> {
-  /** `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now. */
+  /**
+   * `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now.
+   */
   readonly lifecycleResult?: LifecycleResult;
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
-  /** Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An error ends the process. */
+  /**
+   * Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An
+   * error ends the process.
+   */
   readonly startDependents?: (node: RunningNode) => Promise<StoppableService>;
   /** The broker of `quorate member`, which the node needs. It runs already, and is stopped last. */
   readonly broker?: StoppableService;
@@ -63,8 +68,8 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quaranti
 const ANNOUNCE_TIMEOUT_MS = 5000;
 
 /**
- * The process of a member. It stops gracefully on a signal, or when the member must leave. It exits at once when its
- * data or its memory can't be trusted any more. See {@link EXIT}.
+ * The process of a member. It stops gracefully on a signal, or when the member must leave. It exits at once
+ * when its data or its memory can't be trusted any more. See {@link EXIT}.
  */
 export class NodeProcess {
   /** The options as the lifecycle has resolved them. Set before the data are opened. */
@@ -94,7 +99,8 @@ export class NodeProcess {
       void this.#shutDown(0);
     });
     try {
-      // The health and metrics endpoints come first, so that a supervisor sees that the process is starting. In `quorate member` the node has no addresses for them, and the gateway serves them.
+      // The health and metrics endpoints come first, so that a supervisor sees that the process is starting.
+      // In `quorate member` the node has no addresses for them, and the gateway serves them.
       this.#httpServer = await ProbeServer.listen(probeServerOptions(options), {
         logger,
         ready: this.#readiness(),
@@ -198,7 +204,10 @@ export class NodeProcess {
     });
   }
 
-  /** Exits because the broker has denied an operation. Also called for other services of this process that log in to the broker. */
+  /**
+   * Exits because the broker has denied an operation. Also called for other services of this process that log
+   * in to the broker.
+   */
   denied(error: BrokerDeniedError): void {
     if (this.#isStopping) return;
     this.dependencies.logger.error(`ending: ${error.message}`);
@@ -243,7 +252,10 @@ export class NodeProcess {
     ];
   }
 
-  /** Ends the process after the removal of this member. One that healing has replaced comes back under a new id. */
+  /**
+   * Ends the process after the removal of this member. One that healing has replaced comes back under a new
+   * id.
+   */
   async #exitAfterRemoval(why: string): Promise<void> {
     if (this.#isStopping) return;
     const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#resolvedOptions!;
@@ -269,7 +281,10 @@ export class NodeProcess {
     void this.#shutDown(EXIT.memberRemoved);
   }
 
-  /** Gives up data that are intact, but that this member must not vote with. The next start heals, or tells the operator what to do. */
+  /**
+   * Gives up data that are intact, but that this member must not vote with. The next start heals, or tells
+   * the operator what to do.
+   */
   async #retire(cause: RetirementCause): Promise<void> {
     if (this.#isFencing) return;
     this.#isFencing = true;
@@ -288,7 +303,10 @@ export class NodeProcess {
     await this.#restart();
   }
 
-  /** Starts again in the same process. If that is not possible, the process ends with a code after which a supervisor starts it. */
+  /**
+   * Starts again in the same process. If that is not possible, the process ends with a code after which a
+   * supervisor starts it.
+   */
   async #restart(): Promise<never> {
     this.#isFencing = true;
     this.#isStopping = true;
@@ -308,7 +326,10 @@ export class NodeProcess {
     void this.#shutDown(EXIT.unsupportedVersion);
   }
 
-  /** Fences this member and exits after corruption was found. The fence is written before anything else, so that after a restart the member neither serves the corrupt data nor votes with them. */
+  /**
+   * Fences this member and exits after corruption was found. The fence is written before anything else, so
+   * that after a restart the member neither serves the corrupt data nor votes with them.
+   */
   #onCorruption({ part, why }: DetectedCorruption): void {
     if (this.#isFencing) return;
     this.#isFencing = true;
@@ -328,7 +349,10 @@ export class NodeProcess {
     Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]).then(end, end);
   }
 
-  /** Restarts with `--auto-heal` if a fence was written, because the next start finds it and heals. Otherwise exits: without a fence a restart would only fail in the same way. */
+  /**
+   * Restarts with `--auto-heal` if a fence was written, because the next start finds it and heals. Otherwise
+   * exits: without a fence a restart would only fail in the same way.
+   */
   async #healOrExit(code: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
@@ -342,7 +366,10 @@ export class NodeProcess {
     process.exit(code);
   }
 
-  /** Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one, and the process must exit in any case. */
+  /**
+   * Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one,
+   * and the process must exit in any case.
+   */
   #fence({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
     const at = new Date().toISOString();
@@ -358,9 +385,13 @@ export class NodeProcess {
     return marker;
   }
 
-  /** Ends the process after a failed start. Logs one clear line. The exit code tells whether a restart makes sense. */
+  /**
+   * Ends the process after a failed start. Logs one clear line. The exit code tells whether a restart makes
+   * sense.
+   */
   async #failStart(error: Error): Promise<never> {
-    // A state that can't be opened is fenced like one that fails later. Both can be fetched from another member.
+    // A state that can't be opened is fenced like one that fails later. Both can be fetched from another
+    // member.
     if (error instanceof CorruptStateError)
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
     else if (this.options.autoHeal && isCorruption(error))

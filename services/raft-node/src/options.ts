@@ -113,8 +113,8 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
 }
 
 /**
- * etcd's default is 2 GiB, and most users raise it to 8 GiB, above which its store gets slow. This store does not, so 8
- * GiB is the default.
+ * etcd's default is 2 GiB, and most users raise it to 8 GiB, above which its store gets slow. This store does
+ * not, so 8 GiB is the default.
  */
 const DEFAULT_QUOTA_BYTES = 8 * 1024 ** 3;
 
@@ -123,7 +123,10 @@ const initialMember = matching(
   /[A-Za-z0-9_.-]{1,64}(?:=(?:[0-9a-fA-F]{1,16}|https?:\/\/[^\s=/]+:\d+))?/,
   "NAME, NAME=PEER_URL or NAME=ID, with a name of letters, digits, _, . and -",
 );
-/** The schema of `--join`. In `quorate member` that flag takes peer URLs. On shared brokers these are only names, so any URL means true. */
+/**
+ * The schema of `--join`. In `quorate member` that flag takes peer URLs. On shared brokers these are only
+ * names, so any URL means true.
+ */
 const joinValue = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
   (value) => value !== "false" && value !== "0",
 );
@@ -449,7 +452,10 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
   ];
 }
 
-/** Returns the peer URLs for the member list. Members talk through the broker, so its address is shown if they have no peer URL. Credentials are left out. */
+/**
+ * Returns the peer URLs for the member list. Members talk through the broker, so its address is shown if they
+ * have no peer URL. Credentials are left out.
+ */
 export function peerUrlsForMemberList({
   peerUrls,
   natsUrl,

@@ -102,9 +102,15 @@ export interface RaftNodeDependencies
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
   >;
-  /** Another connection to the broker, for fan-outs, snapshots and large responses, so that they don't hold up Raft. */
+  /**
+   * Another connection to the broker, for fan-outs, snapshots and large responses, so that they don't hold up
+   * Raft.
+   */
   readonly feedTransport: Transport;
-  /** Called when this member was removed, and no election needs its vote: the process must exit. It may be called again before that. */
+  /**
+   * Called when this member was removed, and no election needs its vote: the process must exit. It may be
+   * called again before that.
+   */
   readonly removed: (why: string) => void;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
@@ -116,9 +122,15 @@ export interface RaftNodeDependencies
   readonly historyAges?: readonly RevisionAge[];
   /** Records the cluster's events and the times of revisions. Default: none is kept. */
   readonly timeline?: Timeline;
-  /** Raft stands still until {@link RaftNode.unfence}: this member neither votes nor leads, and stores nothing. Default: no. */
+  /**
+   * Raft stands still until {@link RaftNode.unfence}: this member neither votes nor leads, and stores
+   * nothing. Default: no.
+   */
   readonly isFenced?: boolean;
-  /** Called when the state differs from that of the other members: this member must fence itself. It is called again until it does. */
+  /**
+   * Called when the state differs from that of the other members: this member must fence itself. It is called
+   * again until it does.
+   */
   readonly onCorrupt: (why: string) => void;
 }
 
@@ -134,23 +146,29 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
-/** After this many slow ticks without a leader, a member that waits for the source of a recovery opens its server. */
+/**
+ * After this many slow ticks without a leader, a member that waits for the source of a recovery opens its
+ * server.
+ */
 const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
-/** The timeouts of a snapshot fetch. A transfer survives a pause for nearly as long as its sender keeps the view open. */
+/**
+ * The timeouts of a snapshot fetch. A transfer survives a pause for nearly as long as its sender keeps the
+ * view open.
+ */
 const SNAPSHOT_TIMEOUTS = { responseTimeoutMs: 2000, giveUpMs: 25_000 };
 
 /**
- * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
- * paths:
- * - Put: `NodeServer` gives the proposal to `Consensus`, where the log writer and the other members store the entry.
- *   Once it is committed the applier applies it. Its response comes back through `reports` to `Consensus`, which sends
- *   it.
- * - Read: `NodeServer` gives the request to `Consensus`, where a quorum confirms the leadership. The applier reads the
- *   state, and its response takes the same way back.
- * - Lease: a grant and a revocation are proposals, like a put. `NodeServer` gives renewals and queries to the lessor.
- *   It answers once `Consensus` has confirmed the leadership.
- * - Watch: a fan-out asks `FeedServer` for the feed. The applier then reports the events of each batch through
- *   `reports` to `FeedServer`, which publishes them.
+ * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take
+ * these paths:
+ * - Put: `NodeServer` gives the proposal to `Consensus`, where the log writer and the other members store the
+ *   entry. Once it is committed the applier applies it. Its response comes back through `reports` to
+ *   `Consensus`, which sends it.
+ * - Read: `NodeServer` gives the request to `Consensus`, where a quorum confirms the leadership. The applier
+ *   reads the state, and its response takes the same way back.
+ * - Lease: a grant and a revocation are proposals, like a put. `NodeServer` gives renewals and queries to the
+ *   lessor. It answers once `Consensus` has confirmed the leadership.
+ * - Watch: a fan-out asks `FeedServer` for the feed. The applier then reports the events of each batch
+ *   through `reports` to `FeedServer`, which publishes them.
  */
 export class RaftNode {
   readonly #applier: ApplyBatcher;
@@ -182,7 +200,10 @@ export class RaftNode {
   readonly #slowTicker: Ticker;
   readonly #parts: NodeParts;
   #serving = false;
-  /** False until the state is the cluster's: it has the members from the log or a snapshot, and is past a revision jump. */
+  /**
+   * False until the state is the cluster's: it has the members from the log or a snapshot, and is past a
+   * revision jump.
+   */
   #hasClusterState = false;
   #isLeaving = false;
   #statusOpen = false;
@@ -205,8 +226,8 @@ export class RaftNode {
     const { start, position, membership, condition, onCorrupt: corrupt, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
-    // The Raft loop and the other parts need each other. So these parts get a reference that looks up the loop with
-    // each message.
+    // The Raft loop and the other parts need each other. So these parts get a reference that looks up the
+    // loop with each message.
     const raft: ActorRef<RaftMessage> = { tell: (message) => this.#consensus.tell(message) };
     const view = (): NodeView => this.#consensus.view();
 
@@ -279,7 +300,8 @@ export class RaftNode {
       {
         ...options.healing,
         placement: options.placement,
-        // The former members of a recovered cluster come back by themselves. After a failover they are still listed.
+        // The former members of a recovered cluster come back by themselves. After a failover they are still
+        // listed.
         admitsNoOthers:
           !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
@@ -418,7 +440,10 @@ export class RaftNode {
     return this.#consensus.transferLeadership(withinMs);
   }
 
-  /** Transfers the leadership before a graceful stop. With a witness it also waits until the others can serve without this member. */
+  /**
+   * Transfers the leadership before a graceful stop. With a witness it also waits until the others can serve
+   * without this member.
+   */
   prepareStop(transferTimeoutMs: number): Promise<void> {
     return this.#witness.leave(() => this.transferLeadership(transferTimeoutMs));
   }
@@ -432,7 +457,10 @@ export class RaftNode {
     this.#consensus.peers.probe(member, withinMs, settled);
   }
 
-  /** Sets the function that creates the status report of a service in this process. See `StatusReportStore.onDemand`. */
+  /**
+   * Sets the function that creates the status report of a service in this process. See
+   * `StatusReportStore.onDemand`.
+   */
   setReportProvider(create: (() => StatusReport) | undefined): void {
     this.#server.statusReports.onDemand = create;
   }
@@ -449,8 +477,8 @@ export class RaftNode {
   }
 
   /**
-   * Called before a stop because of corruption. Closes all servers, tells the other members the reason so that the leader
-   * raises the alarm, and transfers the leadership if it can.
+   * Called before a stop because of corruption. Closes all servers, tells the other members the reason so
+   * that the leader raises the alarm, and transfers the leadership if it can.
    */
   async leaveAfterCorruption(why: string, withinMs: number): Promise<void> {
     this.#isLeaving = true;
@@ -482,7 +510,10 @@ export class RaftNode {
     return leader !== undefined && this.isServing && this.#healer.sites[hexId(leader)] !== site;
   }
 
-  /** Keeps compacted history from `revision` on for the fan-out of this process, for a limited time. `undefined`: it needs none. */
+  /**
+   * Keeps compacted history from `revision` on for the fan-out of this process, for a limited time.
+   * `undefined`: it needs none.
+   */
   keepHistoryFrom(revision: Revision | undefined): void {
     this.#applier.tell({ kind: "keep-history", from: revision });
   }
@@ -539,7 +570,8 @@ export class RaftNode {
       heldIndex: this.#applyFailureHandler.heldIndex,
       voidedRequests: this.#applyFailureHandler.voidedRequests,
       authVersion: condition.authVersion,
-      // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
+      // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the
+      // status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruption.removedWithAlarm() }),
       ...(witness !== undefined && { witness: witness.state }),
@@ -548,7 +580,10 @@ export class RaftNode {
     };
   }
 
-  /** Lists all parts of the node, each once. The Raft loop gets a report last, so that all other parts know of it before its responses are sent. */
+  /**
+   * Lists all parts of the node, each once. The Raft loop gets a report last, so that all other parts know of
+   * it before its responses are sent.
+   */
   #listParts(raft: ActorRef<RaftMessage>, view: () => NodeView): NodePart[] {
     const { clock, scheduler, logger, tracer, timeline } = this.dependencies;
     const { autoCompaction } = this.options;
@@ -573,8 +608,9 @@ export class RaftNode {
       {
         serve: () => this.#server.open(),
         stopServing: () => this.#server.close(),
-        // If the source of a recovery stays away, the operator must be able to log in here and fail over again. Watches still wait.
-        // A restored member without a leader allows logins too, for `quorate doctor`.
+        // If the source of a recovery stays away, the operator must be able to log in here and fail over
+        // again. Watches still wait. A restored member without a leader allows logins too, for
+        // `quorate doctor`.
         tick: () => {
           const isWaiting = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
           this.#ticksWithoutSource = isWaiting && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
@@ -587,7 +623,8 @@ export class RaftNode {
         reports: {
           feed: toFeed,
           "history-answer": toFeed,
-          // The next feed report holds the events of these proposals. Their traces end when Raft handles the responses.
+          // The next feed report holds the events of these proposals. Their traces end when Raft handles the
+          // responses.
           answers: ({ responses }) => {
             if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(responses);
           },
@@ -721,8 +758,8 @@ export class RaftNode {
       applier: this.#space.withKeySampling(this.#applier),
       ticked: () => {
         this.#slowTicker.nudge();
-        // Both are urgent. A new cluster at the first version has no users and stores large values twice. Until its attributes are in
-        // the log, this member counts as one that has never run.
+        // Both are urgent. A new cluster at the first version has no users and stores large values twice.
+        // Until its attributes are in the log, this member counts as one that has never run.
         this.#versionRaiser.tick();
         this.#attributes.tick();
       },
@@ -818,10 +855,14 @@ export class RaftNode {
     );
   }
 
-  /** Whether the state is from before a revision jump, and so still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
+  /**
+   * Whether the state is from before a revision jump, and so still has the old revisions. A watcher that
+   * began on it would pass the jump, and never learn of the lost writes.
+   */
   #precedesJump(membership: Membership): boolean {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
-    // The log of a forced cluster begins with the entries of the former one, also for a member that joins later.
+    // The log of a forced cluster begins with the entries of the former one, also for a member that joins
+    // later.
     const isFormer =
       membership.clusterId !== clusterId && (membership.isBootstrapped || refoundedFrom !== undefined);
     return isFormer || hasPendingRevisionJump(membership) || this.#precedesRecovery(membership);
@@ -832,13 +873,19 @@ export class RaftNode {
     return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);
   }
 
-  /** Whether this member has followed a recovery, but lacks the source's entry. If the source is lost, these data must be able to fail over again. */
+  /**
+   * Whether this member has followed a recovery, but lacks the source's entry. If the source is lost, these
+   * data must be able to fail over again.
+   */
   get #awaitsRecovery(): boolean {
     const { repairUntil, isStateIntact: stateIsWhole } = this.raftStatus;
     return stateIsWhole && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
   }
 
-  /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */
+  /**
+   * Answers clients, unless this member stops or its log is incomplete. Status requests are answered in
+   * repair mode too.
+   */
   #serve(): void {
     if (this.#isLeaving) return;
     if (!this.#statusOpen) this.#server.openStatus();

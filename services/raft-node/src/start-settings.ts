@@ -120,7 +120,10 @@ export function hasGivenId(part: string): boolean {
   return /=[0-9a-fA-F]+$/.test(part);
 }
 
-/** Reads the `--initial-cluster` of a raft-node. An initial member with peer URLs gets the id that `quorate member` would give it. */
+/**
+ * Reads the `--initial-cluster` of a raft-node. An initial member with peer URLs gets the id that
+ * `quorate member` would give it.
+ */
 export function parseInitialMembers(parts: readonly string[], cluster: string): InitialMember[] {
   const withUrls = parts.filter((part) => part.includes("://"));
   // Initial members with different lists get different ids, so that none counts another for its own cluster.

@@ -97,13 +97,22 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Returns another cluster of the same name that this member has detected, if any. */
   otherCluster(): OtherCluster | undefined;
-  /** Whether these data may be a clone. If so, only {@link RivalClusterMonitor} may tell the broker which peers to connect to. */
+  /**
+   * Whether these data may be a clone. If so, only {@link RivalClusterMonitor} may tell the broker which
+   * peers to connect to.
+   */
   mayBeClone(): boolean;
-  /** Stops voting at once. If the cluster lacks this member's writes, it records that in the timeline of the others. */
+  /**
+   * Stops voting at once. If the cluster lacks this member's writes, it records that in the timeline of the
+   * others.
+   */
   retire(hasOwnWrites: boolean): Promise<void>;
   /** Whether no other member has this state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
-  /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be corrupted. */
+  /**
+   * Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files
+   * may be corrupted.
+   */
   leaveAfterCorruption(why: string): Promise<void>;
 }
 
@@ -115,7 +124,9 @@ export interface NodeEnvironment
     Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Called when this member's data are corrupt: the process must exit. It may be called again before that. */
+  /**
+   * Called when this member's data are corrupt: the process must exit. It may be called again before that.
+   */
   readonly onCorrupt: (corruption: DetectedCorruption) => void;
   /** Called when the cluster has removed this member: the process must exit. */
   readonly removed: (why: string) => void;
@@ -126,22 +137,35 @@ export interface NodeEnvironment
 }
 
 const TICKS_PER_ELECTION = 10;
-/** The delay before the restart of a failover. The response to the operator may pass through this process and its broker, which the restart ends. */
+/**
+ * The delay before the restart of a failover. The response to the operator may pass through this process and
+ * its broker, which the restart ends.
+ */
 const FAILOVER_RESTART_DELAY_MS = 300;
-/** A recovery intent counts as recent for this long. An older one can't rely on the former cluster still being without a leader. */
+/**
+ * A recovery intent counts as recent for this long. An older one can't rely on the former cluster still being
+ * without a leader.
+ */
 const RECENT_RECOVERY_MS = 60_000;
-/** The timing of probes between members. With it, health checks know of a broken link between two followers after ten seconds at most. */
+/**
+ * The timing of probes between members. With it, health checks know of a broken link between two followers
+ * after ten seconds at most.
+ */
 const PROBE_TIMING = { everyMs: 4000, responseTimeoutMs: 2000 };
-/** The limits of the readiness check. A member that lags by no more than this catches up before a rolling restart stops the next one. */
+/**
+ * The limits of the readiness check. A member that lags by no more than this catches up before a rolling
+ * restart stops the next one.
+ */
 const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
 
 /**
- * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, id lock. The
- * lifecycle has already decided that the member may run.
+ * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker,
+ * id lock. The lifecycle has already decided that the member may run.
  *
  * @throws {StorageIdentityError} the directory belongs to another member.
  * @throws {CorruptStateError} the state cannot be opened; the other members have been told.
- * @throws {StorageCorruptionError} the data can't be trusted, or no other member has the entries that the log lost.
+ * @throws {StorageCorruptionError} the data can't be trusted, or no other member has the entries that the log
+ *   lost.
  * @throws {ThreadStartError} a database could not be opened.
  * @throws {BrokerAccessError} the options for the login to the broker are wrong.
  * @throws {BrokerUnreachableError} no broker answered within `brokerWaitMs`.
@@ -172,7 +196,8 @@ export async function startNode(
     report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
-  // The record is migrated only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
+  // The record is migrated only now, because 0.4.0 refuses the result. So a start that has refused the data
+  // leaves them as they were.
   migrateRecord(options.dataDir);
   const starts = await recordStart(
     options.dataDir,

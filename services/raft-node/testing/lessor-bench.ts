@@ -99,7 +99,10 @@ function leaseRecord(fields: Partial<LeaseRecord>): LeaseRecord {
   return { id: LEASE, ttlSeconds: TTL_MS / 1000, sequence: 4, remainingSeconds: 0, ...fields };
 }
 
-/** Returns the response to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no response yet. */
+/**
+ * Returns the response to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no response
+ * yet.
+ */
 export function ttlOf({ response }: { response: NodeResponse | undefined }): number | string | undefined {
   if (response === undefined) return undefined;
   if (response.kind === "refused") return response.refusal.reason;

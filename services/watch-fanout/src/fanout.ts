@@ -65,7 +65,11 @@ import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
 import { withoutPauses } from "./without-pauses";
 
-/** The member in the fan-out's process. The feed comes from the leader, which has events sooner, but the leader doesn't wait for a fan-out that was paused. The home member applies the same entries, and retains their events until the watchers here have them. */
+/**
+ * The member in the fan-out's process. The feed comes from the leader, which has events sooner, but the
+ * leader doesn't wait for a fan-out that was paused. The home member applies the same entries, and retains
+ * their events until the watchers here have them.
+ */
 export interface HomeMember {
   readonly id: MemberId;
   /** Makes the physical compaction spare the history from `revision` on. `undefined`: none is needed. */
@@ -80,9 +84,15 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
   /** Bytes of recent events kept in memory. */
   readonly windowBytesMax: number;
   readonly streamsMax: number;
-  /** Bytes of events that one read of history requests, or up to twice as many if the stream's queue can take them. */
+  /**
+   * Bytes of events that one read of history requests, or up to twice as many if the stream's queue can take
+   * them.
+   */
   readonly historyChunkBytes: number;
-  /** The bytes of large deliveries that are sent in one turn of the actor. Default: {@link DELIVERY_TURN_BYTES}. */
+  /**
+   * The bytes of large deliveries that are sent in one turn of the actor. Default:
+   * {@link DELIVERY_TURN_BYTES}.
+   */
   readonly deliveryTurnBytes?: number;
   /** Whether this fan-out is a candidate for publishing event subjects. */
   readonly eventSubjects: boolean;
@@ -113,13 +123,19 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
 }
 
 const QUEUE_GROUP = SERVICE_QUEUE.fanout;
-/** The most commands in one request. It is high because a stream that is reopened sends a command for each of its watchers. */
+/**
+ * The most commands in one request. It is high because a stream that is reopened sends a command for each of
+ * its watchers.
+ */
 const COMMANDS_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
 /** The memory of a decoded command, which may be as small as four bytes on the wire. */
 const COMMAND_COST = 48;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
-/** The most recent events that are replayed at a time. That takes a few milliseconds; then new events and other clients are served. */
+/**
+ * The most recent events that are replayed at a time. That takes a few milliseconds; then new events and
+ * other clients are served.
+ */
 const REPLAY_EVENTS_MAX = 4096;
 const DELIVERY_TURN_BYTES = 1024 * 1024;
 /** A delivery counts as large if fewer than this many of its size fit into one turn. */
@@ -128,15 +144,24 @@ const STREAM_IDLE_MS = 6000;
 const TICK_MS = 1000;
 /** Limit for events on event subjects that the broker has not confirmed. */
 const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
-/** The publisher's lease: how long it keeps publishing without a renewal. The leader waits for the same time before it elects another one. */
+/**
+ * The publisher's lease: how long it keeps publishing without a renewal. The leader waits for the same time
+ * before it elects another one.
+ */
 const PUBLISHER_LEASE_MS = 3000;
-/** The fixed cost of an application's request, in addition to its bytes. That is about the memory which it takes while it waits. */
+/**
+ * The fixed cost of an application's request, in addition to its bytes. That is about the memory which it
+ * takes while it waits.
+ */
 const REQUEST_COST = 1024;
 const APPLICATION_SCHEDULER_OPTIONS = {
   costPerTurn: 256 * REQUEST_COST,
   waitingCostMax: 16 * 1024 * REQUEST_COST,
 };
-/** The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the fair scheduler before they enter it. */
+/**
+ * The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the
+ * fair scheduler before they enter it.
+ */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 1024;
 /** How long the broker may take to report that a subject has no subscribers. */
@@ -276,7 +301,10 @@ export class Fanout {
     return this.#follower.isReceivingFeed;
   }
 
-  /** Whether its members have known no leader for some seconds. The cluster may then have events that don't arrive here. */
+  /**
+   * Whether its members have known no leader for some seconds. The cluster may then have events that don't
+   * arrive here.
+   */
   get isCutOff(): boolean {
     return this.#actor.isCutOffWithoutLeader;
   }
@@ -297,7 +325,8 @@ export class Fanout {
         this.#catchingErrors((message) => this.#control(message, true)),
       ),
     ];
-    // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the subject.
+    // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the
+    // subject.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
         transport.subscribe(subjects.api("watch", "stream.events"), this.#json.respondWithStatus),
@@ -336,7 +365,10 @@ export class Fanout {
     await this.#service?.stop();
   }
 
-  /** Returns what service discovery announces for a subject. Each stream stays with its fan-out, so a client opens the next one elsewhere. */
+  /**
+   * Returns what service discovery announces for a subject. Each stream stays with its fan-out, so a client
+   * opens the next one elsewhere.
+   */
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
@@ -366,7 +398,10 @@ export class Fanout {
     );
   }
 
-  /** Flushes the connection, and reports the result to the actor. A successful flush proves that the broker has received everything published before it. */
+  /**
+   * Flushes the connection, and reports the result to the actor. A successful flush proves that the broker
+   * has received everything published before it.
+   */
   #flush(): void {
     const report = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", isConfirmed });
     this.dependencies.transport.flush().then(
@@ -378,14 +413,18 @@ export class Fanout {
   /**
    * Sends a message to a client that can't join parts.
    *
-   * @returns False if it is larger than the broker allows. A message that is lost for another reason counts as sent.
+   * @returns False if it is larger than the broker allows. A message that is lost for another reason counts
+   *   as sent.
    */
   #publishUnsplit(subject: string, payload: Uint8Array, headers: Headers = {}): boolean {
     const { transport } = this.dependencies;
     return transport.publish(subject, payload, { whole: true, headers }) || transport.status !== "connected";
   }
 
-  /** Sends a heartbeat as a request, so that the broker reports if nobody subscribes to the inbox, or if it denies the inbox. Subscribers need not respond. */
+  /**
+   * Sends a heartbeat as a request, so that the broker reports if nobody subscribes to the inbox, or if it
+   * denies the inbox. Subscribers need not respond.
+   */
   #sendHeartbeat({ inbox, payload, stream, encoding }: JsonHeartbeat): void {
     const options = { timeoutMs: NO_RESPONDERS_TIMEOUT_MS, headers: { "Content-Type": encoding } };
     const { transport } = this.dependencies;
@@ -446,7 +485,10 @@ export class Fanout {
     else this.#mailbox.tell(request);
   }
 
-  /** Whether `deliver` is an inbox of the sender. A stream must not deliver to the subject of a service. A connection may have a prefix of its own, outside those of Quorate. */
+  /**
+   * Whether `deliver` is an inbox of the sender. A stream must not deliver to the subject of a service. A
+   * connection may have a prefix of its own, outside those of Quorate.
+   */
   #isInboxOf(reply: string, deliver: string): boolean {
     const [replyPrefix] = reply.split(".", 1);
     const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
@@ -466,16 +508,19 @@ export class Fanout {
   }
 
   /**
-   * Queues the request of an application for the actor. The broker delivers requests faster than the actor handles them, so they are queued fairly by connection.
+   * Queues the request of an application for the actor. The broker delivers requests faster than the actor
+   * handles them, so they are queued fairly by connection.
    *
-   * @param refuse Called if too many requests wait. Default: the request counts as lost, which the protocol of streams allows.
+   * @param refuse Called if too many requests wait. Default: the request counts as lost, which the protocol
+   *   of streams allows.
    */
   readonly #enqueueFairly = (
     request: FanoutMessage,
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // Messages without a reply subject don't reveal their sender. A flood of closed streams must not delay the acknowledgements.
+    // Messages without a reply subject don't reveal their sender. A flood of closed streams must not delay
+    // the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
     const address = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);

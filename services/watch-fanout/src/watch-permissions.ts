@@ -57,7 +57,10 @@ const UNKNOWN_USERS: Refusal = {
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
-/** The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes report when they have newer ones. */
+/**
+ * The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes report when
+ * they have newer ones.
+ */
 export class WatchPermissions {
   readonly #rights = new WeakMap<Application, WatchRights>();
   #encodedState: Uint8Array | undefined;

@@ -29,9 +29,15 @@ export interface FanoutEnvironment extends Pick<FanoutDependencies, "preferredLo
   readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** The binding to one cluster. A fan-out that runs as a separate service has it in place of `clusterIdentity`. */
+  /**
+   * The binding to one cluster. A fan-out that runs as a separate service has it in place of
+   * `clusterIdentity`.
+   */
   readonly binding?: ClusterBinding | undefined;
-  /** Called when the broker forbids something that the fan-out needs. The process must end. May be called several times. */
+  /**
+   * Called when the broker forbids something that the fan-out needs. The process must end. May be called
+   * several times.
+   */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
@@ -43,7 +49,10 @@ export interface RunningFanout {
 }
 
 const CONNECTION = { service: "watch-fanout", role: "fanout" } as const;
-/** The size of one read of history. A node needs a few milliseconds to read this much, and applies nothing meanwhile. */
+/**
+ * The size of one read of history. A node needs a few milliseconds to read this much, and applies nothing
+ * meanwhile.
+ */
 const HISTORY_CHUNK_BYTES = 256 * 1024;
 
 /**

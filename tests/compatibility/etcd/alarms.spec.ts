@@ -146,8 +146,8 @@ whereEtcdIsInstalled("alarms and the quota of etcd and Quorate", () => {
     await expectSame([alarm({ action: DEACTIVATE, alarm: NOSPACE, memberID: 5 })]);
   }, 30_000);
 
-  // With several members etcd stops all of them for one CORRUPT alarm. In Quorate the healthy majority continues:
-  // tests/e2e/corruption/corruption.spec.ts.
+  // With several members etcd stops all of them for one CORRUPT alarm. In Quorate the healthy majority
+  // continues: tests/e2e/corruption/corruption.spec.ts.
   it("refuse the same requests while CORRUPT names the only member", async () => {
     const members = await Promise.all(
       clients.map(async (client) => (await client.memberList()).members![0]!.ID!),

@@ -58,8 +58,8 @@ class Users {
   }
 }
 
-// Goal: users log in as before after a takeover. Method: etcd shows its users and roles, is killed with half of them
-// only in its log, and goes on as Quorate.
+// Goal: users log in as before after a takeover. Method: etcd shows its users and roles, is killed with half
+// of them only in its log, and goes on as Quorate.
 whereEtcdIsInstalled("the users and roles of an etcd", () => {
   it("are the same after it was replaced by Quorate", async () => {
     const later = ["--backend-batch-interval", "1h", "--backend-batch-limit", "1000000"];

@@ -269,7 +269,11 @@ whereEtcdIsInstalled("users and roles", () => {
   });
 });
 
-/** Sends a gRPC request with any path. @returns gRPC's status or the error of the stream, and the size of the response. */
+/**
+ * Sends a gRPC request with any path.
+ *
+ * @returns gRPC's status or the error of the stream, and the size of the response.
+ */
 async function rawCall(
   address: string,
   path: string,
@@ -302,8 +306,8 @@ async function rawCall(
 }
 
 /**
- * The response without what differs between any two clusters, or the code and the text of its error. The gateway of this etcd has its own form
- * of errors, and it forgets the status of those for maintenance.
+ * The response without what differs between any two clusters, or the code and the text of its error. The
+ * gateway of this etcd has its own form of errors, and it forgets the status of those for maintenance.
  */
 function comparable(path: string, json: unknown): unknown {
   const { error, code, message } = (json ?? {}) as {

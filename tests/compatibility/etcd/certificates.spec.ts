@@ -33,8 +33,9 @@ type Listeners = Readonly<Record<string, { readonly port: number; readonly proto
 const CLIENTS = Object.keys(OUTGOING) as (keyof typeof OUTGOING)[];
 const WAIT = { withinMs: 60_000, everyMs: 100 };
 
-// Goal: certificates that work with etcd work here, and no others. Method: one etcd and one member trust the CAs of all rows. Each row's
-// certificate is shown to all listeners as a client's, and to all outgoing connections as a server's.
+// Goal: certificates that work with etcd work here, and no others. Method: one etcd and one member trust the
+// CAs of all rows. Each row's certificate is shown to all listeners as a client's, and to all outgoing
+// connections as a server's.
 whereEtcdIsInstalled("certificates", () => {
   const regular = textsOf(SETUPS["a root CA"]!);
   let directory: TemporaryDirectory;
@@ -45,7 +46,10 @@ whereEtcdIsInstalled("certificates", () => {
   let listeners: Listeners;
   let filesWritten = 0;
 
-  /** Each call makes new files. The clients of all earlier rows watch theirs, and would all read them again at once. */
+  /**
+   * Each call makes new files. The clients of all earlier rows watch theirs, and would all read them again at
+   * once.
+   */
   function written(name: string, texts: FileTexts): ClientPaths {
     filesWritten += 1;
     const at = (kind: string): string => join(directory.path, `${name}-${filesWritten}.${kind}`);
@@ -166,7 +170,8 @@ whereEtcdIsInstalled("certificates", () => {
 
     it("is judged as a server by all outgoing connections as by etcd", async () => {
       const files = written("client", { ...regular, ca: texts.ca });
-      // Only members have a list for servers. etcd has judged the names above, with the function that it uses for servers.
+      // Only members have a list for servers. etcd has judged the names above, with the function that it uses
+      // for servers.
       const clients = rule === "revocation" ? CLIENTS.slice(0, 1) : CLIENTS;
       const places = [...clients, ...(rule === undefined ? (["etcd"] as const) : []), "check" as const];
       const found = await verdicts(places, async (place) =>

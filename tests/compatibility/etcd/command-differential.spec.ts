@@ -29,7 +29,10 @@ function printedBy(program: readonly string[], { args, input }: GeneratedCommand
   return status === 0 ? stdout.toString("latin1") : REFUSED;
 }
 
-/** Runs a command of `quorate` under etcdctl's name in this process, because starting it costs ten times as much. */
+/**
+ * Runs a command of `quorate` under etcdctl's name in this process, because starting it costs ten times as
+ * much.
+ */
 async function printedHere(address: string, { args, input }: GeneratedCommand): Promise<string> {
   const words = normalizeEtcdctlArgs([
     "--endpoints",

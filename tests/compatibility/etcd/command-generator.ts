@@ -28,8 +28,8 @@ const SWITCHES = {
 };
 
 /**
- * Makes commands for keys. It leaves out what etcdctl itself gets wrong: single quotes, bytes that aren't UTF-8 in double quotes,
- * surplus words, and conditions on leases.
+ * Makes commands for keys. It leaves out what etcdctl itself gets wrong: single quotes, bytes that aren't
+ * UTF-8 in double quotes, surplus words, and conditions on leases.
  */
 export class CommandGenerator {
   constructor(private readonly prng: Prng) {}

@@ -30,7 +30,8 @@ const differencesMax = 5;
 /**
  * Sends each request to both servers. The next request follows after both answers.
  *
- * @param requests May depend on the responses: `learn` gets the reference's response before the next request is taken.
+ * @param requests May depend on the responses: `learn` gets the reference's response before the next request
+ *   is taken.
  */
 export async function compareServers(
   requests: Iterable<KvRequest>,

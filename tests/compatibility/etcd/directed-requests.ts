@@ -8,8 +8,8 @@ type Txn = etcdserverpb.TxnRequest.$Properties;
 type Compare = etcdserverpb.Compare.$Properties;
 
 /**
- * A case that random requests seldom produce. Its requests are sent in order, to a store with the data of earlier
- * cases.
+ * A case that random requests seldom produce. Its requests are sent in order, to a store with the data of
+ * earlier cases.
  */
 export interface DirectedCase {
   readonly name: string;

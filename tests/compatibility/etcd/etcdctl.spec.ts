@@ -9,8 +9,8 @@ whereEtcdIsInstalled("etcdctl against Quorate", () => {
 
   beforeAll(async () => {
     [etcd, quorate] = await Promise.all([EtcdServer.start(1), QuorateCluster.start({ members: 3 })]);
-    // Quorate writes a probe key when it starts. Without the same write in etcd all revisions of the script would
-    // differ.
+    // Quorate writes a probe key when it starts. Without the same write in etcd all revisions of the script
+    // would differ.
     const { stdout } = await etcdctl(quorate.address(), command("get", "harness/probe", "-w", "json"));
     const { revision } = (JSON.parse(stdout) as { header: { revision: number } }).header;
     for (let at = 2; at <= revision; at += 1)

@@ -12,7 +12,10 @@ export interface KnownDifference {
   matches(request: KvRequest, etcd: Outcome, quorate: Outcome): boolean;
 }
 
-/** All tolerated differences. A directed request must produce each of them, so that a needless entry fails the test. */
+/**
+ * All tolerated differences. A directed request must produce each of them, so that a needless entry fails the
+ * test.
+ */
 export const knownDifferences: readonly KnownDifference[] = [
   {
     name: "compare with a target or result that has no name",

@@ -20,8 +20,8 @@ whereEtcdIsInstalled("KV compared with etcd", () => {
   let etcdClient: EtcdClient;
   let quorateClient: EtcdClient;
 
-  // One member each. With several, serializable reads of a lagging follower would differ by chance, in etcd too. The
-  // clusters are new, because both stores must be empty and at the same revision.
+  // One member each. With several, serializable reads of a lagging follower would differ by chance, in etcd
+  // too. The clusters are new, because both stores must be empty and at the same revision.
   beforeEach(async () => {
     [etcd, quorate] = await Promise.all([EtcdServer.start(1), QuorateCluster.start({ members: 1 })]);
     etcdClient = new EtcdClient({ address: etcd.address });

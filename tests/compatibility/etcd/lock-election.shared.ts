@@ -245,8 +245,8 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
     }
   }, 60_000);
 
-  // This test comes last, because etcd differs: before 3.5 it says that such a waiter has the lock, and later releases
-  // report the loss late.
+  // This test comes last, because etcd differs: before 3.5 it says that such a waiter has the lock, and later
+  // releases report the loss late.
   it("tells a waiter at once that its session has expired when its lease is revoked", async () => {
     const scene = new RecipeScene(addresses[1]);
     for (const lease of [91, 92]) await scene.grant(lease);
@@ -261,8 +261,8 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
 });
 
 /**
- * Removes fields that differ between any two clusters, and fields that only some releases of etcd's gateway add to
- * errors. For a passed deadline etcd returns DEADLINE_EXCEEDED or UNKNOWN by chance.
+ * Removes fields that differ between any two clusters, and fields that only some releases of etcd's gateway
+ * add to errors. For a passed deadline etcd returns DEADLINE_EXCEEDED or UNKNOWN by chance.
  */
 function comparable({ status, text }: HttpResponse): object {
   const isLate = text.includes("context deadline exceeded");

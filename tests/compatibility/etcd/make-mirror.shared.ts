@@ -31,7 +31,11 @@ async function write(client: EtcdClient): Promise<void> {
   await client.deleteRange({ key: key(1000), rangeEnd: key(1100) });
 }
 
-/** Runs `etcdctl make-mirror` from one store to the other during writes. @throws Both stores differ at the end. */
+/**
+ * Runs `etcdctl make-mirror` from one store to the other during writes.
+ *
+ * @throws Both stores differ at the end.
+ */
 async function mirror(from: string, to: string): Promise<void> {
   const [source, target] = [from, to].map((address) => new EtcdClient({ address })) as [
     EtcdClient,

@@ -23,8 +23,9 @@ interface Subject {
   readonly follower: EtcdClient;
 }
 
-// Goal: membership operations get the same responses as in etcd. Method: the same calls go to three members of each. Ids
-// differ, so members are compared by their positions. The tests share both clusters, so their order matters.
+// Goal: membership operations get the same responses as in etcd. Method: the same calls go to three members
+// of each. Ids differ, so members are compared by their positions. The tests share both clusters, so their
+// order matters.
 whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
   let etcd: EtcdServer;
   let quorate: QuorateCluster;
@@ -85,7 +86,12 @@ whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
     }
   }
 
-  /** Sends the same call to both clusters. @param request May depend on the cluster. @returns The common result. */
+  /**
+   * Sends the same call to both clusters.
+   *
+   * @param request May depend on the cluster.
+   * @returns The common result.
+   */
   async function same(
     method: Method,
     request: (subject: Subject) => object | Promise<object>,

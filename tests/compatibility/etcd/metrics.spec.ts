@@ -8,8 +8,8 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 /**
- * The metrics that etcd's own alerts and dashboard read, and those that kube-prometheus-stack's and OpenShift's dashboards add. `active`:
- * above 0 on each member once the cluster was used for a second.
+ * The metrics that etcd's own alerts and dashboard read, and those that kube-prometheus-stack's and
+ * OpenShift's dashboards add. `active`: above 0 on each member once the cluster was used for a second.
  */
 const read: Readonly<Record<string, "active" | "any">> = {
   etcd_server_has_leader: "active",

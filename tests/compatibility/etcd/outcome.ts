@@ -40,8 +40,9 @@ interface WithHeader {
 }
 
 /**
- * Converts a message to the fields that a client can tell apart. Fields with default values are dropped, because proto3
- * lets a server send them or not. An empty message stays, because it differs from a missing one.
+ * Converts a message to the fields that a client can tell apart. Fields with default values are dropped,
+ * because proto3 lets a server send them or not. An empty message stays, because it differs from a missing
+ * one.
  */
 export function plain(value: unknown): Plain | undefined {
   if (value instanceof Uint8Array) {

@@ -5,8 +5,9 @@ import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
 
-// Goal: the commands that replay past events get all of them and end, whichever server is at --endpoints. Method: the same commands
-// against Quorate and against two releases of etcd, which differ in their responses to progress requests.
+// Goal: the commands that replay past events get all of them and end, whichever server is at --endpoints.
+// Method: the same commands against Quorate and against two releases of etcd, which differ in their responses
+// to progress requests.
 
 const WITHIN_MS = 20_000;
 jest.setTimeout(3 * WITHIN_MS);

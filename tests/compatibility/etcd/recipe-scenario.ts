@@ -15,8 +15,8 @@ export interface Running {
 }
 
 /**
- * Plays locks and elections on one server. Records the responses in the order of the calls, so that two servers can be
- * compared.
+ * Plays locks and elections on one server. Records the responses in the order of the calls, so that two
+ * servers can be compared.
  */
 export class RecipeScene {
   readonly log: unknown[] = [];
@@ -27,7 +27,11 @@ export class RecipeScene {
     this.#client = new EtcdClient({ address });
   }
 
-  /** Sends a call and waits. @returns The decoded answer; `undefined` if the call was refused. */
+  /**
+   * Sends a call and waits.
+   *
+   * @returns The decoded answer; `undefined` if the call was refused.
+   */
   async call<Name extends MethodName>(
     name: Name,
     request: RequestOf<Name>,
@@ -89,7 +93,10 @@ export function bytes(text: string): Buffer {
   return Buffer.from(text);
 }
 
-/** Removes fields that differ between any two clusters: the member's id, and leases that the server has created. */
+/**
+ * Removes fields that differ between any two clusters: the member's id, and leases that the server has
+ * created.
+ */
 function plain(message: object): unknown {
   return JSON.parse(JSON.stringify(message), (field, value: unknown) => {
     if (field === "header") return (value as { revision?: unknown }).revision;

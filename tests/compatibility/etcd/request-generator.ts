@@ -17,8 +17,8 @@ export type KvRequest =
   | { readonly method: "hashKv"; readonly request: etcdserverpb.HashKVRequest.$Properties };
 
 /**
- * Few keys, so that requests hit the same ones: neighbours, prefixes, and the bytes at which computed range ends fail.
- * Fewer than 13, because etcd's sort is stable up to 12 keys, which hides the free order of ties.
+ * Few keys, so that requests hit the same ones: neighbours, prefixes, and the bytes at which computed range
+ * ends fail. Fewer than 13, because etcd's sort is stable up to 12 keys, which hides the free order of ties.
  */
 const keys = [
   "a",
@@ -54,8 +54,8 @@ export function latin1(text: string): Uint8Array {
 }
 
 /**
- * Makes an endless sequence of requests from a seed. It learns the store's revisions, and so uses past, compacted and
- * future ones and their neighbours.
+ * Makes an endless sequence of requests from a seed. It learns the store's revisions, and so uses past,
+ * compacted and future ones and their neighbours.
  *
  * All requests can come from real gRPC clients: a `range_end` is absent or has at least one byte.
  */

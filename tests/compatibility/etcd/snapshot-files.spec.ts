@@ -23,7 +23,9 @@ const everyKey = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const name = (index: number): Buffer => Buffer.from(`keys/${String(index).padStart(6, "0")}`);
 
 /**
- * Writes 10,000 keys, overwrites a tenth, deletes a tenth and attaches some to leases. @returns The compacted revision.
+ * Writes 10,000 keys, overwrites a tenth, deletes a tenth and attaches some to leases.
+ *
+ * @returns The compacted revision.
  */
 async function load(client: EtcdClient): Promise<number> {
   const prng = seededPrng(17);
@@ -37,7 +39,11 @@ async function load(client: EtcdClient): Promise<number> {
     const success = Array.from({ length: PUTS_IN_TXN }, (_, at) => put(from + at, `first ${from + at}`));
     await client.txn({ success });
   }
-  /** Sends puts and deletes, several at once. @returns A revision after all of them. */
+  /**
+   * Sends puts and deletes, several at once.
+   *
+   * @returns A revision after all of them.
+   */
   const again = async (count: number): Promise<number> => {
     for (let from = 0; from < count; from += AT_ONCE)
       await Promise.all(

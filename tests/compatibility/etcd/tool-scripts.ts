@@ -1,6 +1,7 @@
 /**
- * Scripts as people write them for etcdctl and etcdutl. They run in order on one etcd, and each line in bash. The output and the exit
- * code of each line are compared. `$EP` is the address of that etcd, and `$REAL` the directory of etcd's own tools.
+ * Scripts as people write them for etcdctl and etcdutl. They run in order on one etcd, and each line in bash.
+ * The output and the exit code of each line are compared. `$EP` is the address of that etcd, and `$REAL` the
+ * directory of etcd's own tools.
  */
 export const TOOL_SCRIPTS: Readonly<Record<string, string>> = {
   keys: String.raw`

@@ -10,8 +10,9 @@ import { repositoryRoot } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TOOL_SCRIPTS } from "./tool-scripts";
 
-// Goal: scripts can't tell our etcdctl and etcdutl from those of etcd 3.5. Method: each pair of tools gets an etcd of its own. The two
-// have the same ids, so every difference comes from the tools. Debian has no 3.6, so the results for its additions are written out.
+// Goal: scripts can't tell our etcdctl and etcdutl from those of etcd 3.5. Method: each pair of tools gets an
+// etcd of its own. The two have the same ids, so every difference comes from the tools. Debian has no 3.6, so
+// the results for its additions are written out.
 
 const REAL = process.env["TOOLS_OF_ETCD_35"] ?? "";
 const TOOLS = ["etcdctl", "etcdutl"] as const;

@@ -8,10 +8,11 @@ type Fields = { readonly [field: string]: Plain };
 const sortedBy = ["key", "version", "createRevision", "modRevision", "value"] as const;
 
 /**
- * Removes from a response everything that the API leaves open. Keys with equal sort fields may come in any order, and a
- * limit may keep any of them.
+ * Removes from a response everything that the API leaves open. Keys with equal sort fields may come in any
+ * order, and a limit may keep any of them.
  *
- * If a limit may have cut a group of equal keys, only their sort field stays. Other groups stay whole, in key order.
+ * If a limit may have cut a group of equal keys, only their sort field stays. Other groups stay whole, in key
+ * order.
  */
 export function withoutOrderOfTies(request: KvRequest, body: Plain): Plain {
   if (request.method === "range") return sortTies(request.request, body as Fields);
@@ -44,8 +45,8 @@ function sortTiesInTxn(request: etcdserverpb.TxnRequest.$Properties, body: Field
 
 function sortTies(request: etcdserverpb.RangeRequest.$Properties, body: Fields): Fields {
   const target = sortedBy[request.sortTarget ?? 0];
-  // Keys are unique, so sorting by key leaves no ties. After sorting by value the values may be missing, and then
-  // nothing shows the groups.
+  // Keys are unique, so sorting by key leaves no ties. After sorting by value the values may be missing, and
+  // then nothing shows the groups.
   if (target === undefined || target === "key" || (target === "value" && request.keysOnly === true))
     return body;
   const groups: Fields[][] = [];

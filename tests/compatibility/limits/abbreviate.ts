@@ -10,7 +10,8 @@ const HEAD_SHOWN = 8;
 const ITEMS_SHOWN = 3;
 
 /**
- * Shortens a request or a response for people: long keys and values to their length, long lists to their first items.
+ * Shortens a request or a response for people: long keys and values to their length, long lists to their
+ * first items.
  */
 export function inShort(value: unknown): string {
   if (value instanceof Uint8Array) return bytesInShort(value);
@@ -41,7 +42,8 @@ export function requestInShort({ method, request }: KvRequest): string {
 }
 
 /**
- * A request and the difference between its responses. Errors are shown in full, answers only by their first difference.
+ * A request and the difference between its responses. Errors are shown in full, answers only by their first
+ * difference.
  */
 export function differenceInShort({ request, reference, subject }: Difference): string {
   const isError = reference.kind === "error" || subject.kind === "error";

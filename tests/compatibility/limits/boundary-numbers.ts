@@ -3,7 +3,10 @@ import Long from "long";
 
 import { productLimits } from "./product-limits";
 
-/** Rows, messages and batches add up to this many bytes to their keys and values, so they reach a limit earlier. */
+/**
+ * Rows, messages and batches add up to this many bytes to their keys and values, so they reach a limit
+ * earlier.
+ */
 const OVERHEAD_MAX = 320;
 
 /** The ends of number types and their neighbours, for revisions, limits, times and ids. */

@@ -11,7 +11,10 @@ export interface FollowingReferenceDependencies {
   readonly settled: () => Promise<void>;
 }
 
-/** Quorate may have carried out a request or not, and no revision will tell: the two stores may differ from then on. */
+/**
+ * Quorate may have carried out a request or not, and no revision will tell: the two stores may differ from
+ * then on.
+ */
 export class UnknownOutcomeError extends Error {
   override readonly name = "UnknownOutcomeError";
 }
@@ -23,11 +26,11 @@ interface Write {
 }
 
 /**
- * Sends Quorate's writes to etcd in the order of their revisions. Whole responses can then be compared, revisions included,
- * although Quorate serves many clients at once.
+ * Sends Quorate's writes to etcd in the order of their revisions. Whole responses can then be compared,
+ * revisions included, although Quorate serves many clients at once.
  *
- * Each revision must belong to one write. A write with an unknown outcome may have made a revision, or may make one later; a
- * write that was refused may not.
+ * Each revision must belong to one write. A write with an unknown outcome may have made a revision, or may
+ * make one later; a write that was refused may not.
  */
 export class FollowingReference {
   readonly #writes = new Map<number, Write>();
@@ -58,8 +61,8 @@ export class FollowingReference {
   }
 
   /**
-   * Compares Quorate's response to `request` with etcd's response at the same revision. An unknown outcome is only noted. Other
-   * clients' writes up to the revision of the response must have been noted.
+   * Compares Quorate's response to `request` with etcd's response at the same revision. An unknown outcome is
+   * only noted. Other clients' writes up to the revision of the response must have been noted.
    *
    * @throws {UnknownOutcomeError} For a lease or a compaction.
    */

@@ -18,7 +18,10 @@ export class LimitsFault extends Error {
 
 /** An ordinary call takes milliseconds. A longer wait means that a large request blocks a member. */
 const ORDINARY_WAIT_MS_MAX = 5_000;
-/** The processes of a run slow each other down by this factor on two cores. If other programs add to it, the wait may grow as much. */
+/**
+ * The processes of a run slow each other down by this factor on two cores. If other programs add to it, the
+ * wait may grow as much.
+ */
 const OWN_SLOWDOWN = 2;
 const EVENTS_WITHIN_MS = 30_000;
 const CALL_DEADLINE_MS = 60_000;
@@ -35,8 +38,8 @@ export interface RunCounts {
 }
 
 /**
- * A cluster of three members and an etcd that get the same requests. Other clients send ordinary calls and watch all keys
- * meanwhile. Each member is a process, and none is started again if it ends.
+ * A cluster of three members and an etcd that get the same requests. Other clients send ordinary calls and
+ * watch all keys meanwhile. Each member is a process, and none is started again if it ends.
  */
 export class LimitsRun implements AsyncDisposable {
   readonly #clients: readonly EtcdClient[];

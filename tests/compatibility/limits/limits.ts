@@ -3,7 +3,8 @@ import { Command, InvalidArgumentError } from "commander";
 import { replayCommand, runSeed, summaryOf, type SeedReport } from "./run-seed";
 import { stepClasses, type StepClass } from "./step-generator";
 
-// Plays seeds, each on a new cluster beside an etcd. Goes on after a fault, and exits with 1 at the end if there was one.
+// Plays seeds, each on a new cluster beside an etcd. Goes on after a fault, and exits with 1 at the end if
+// there was one.
 
 interface LimitsOptions {
   readonly minutes: number;

@@ -63,7 +63,10 @@ function* orderOf({ classes, rounds }: SeedOptions, pick: () => StepClass): Iter
   }
 }
 
-/** Sums up seeds. `shortfalls` are reasons why the run as a whole has failed although no seed has shown a fault. */
+/**
+ * Sums up seeds. `shortfalls` are reasons why the run as a whole has failed although no seed has shown a
+ * fault.
+ */
 export function summaryOf(reports: readonly SeedReport[]): {
   readonly lines: readonly string[];
   readonly shortfalls: readonly string[];
@@ -78,7 +81,8 @@ export function summaryOf(reports: readonly SeedReport[]): {
   };
   const unknownOutcomes = sum((report) => report.unknownOutcomes);
   const all = Object.entries({ ...counts, "calls with an unknown outcome": unknownOutcomes });
-  // A busy machine disturbs any class now and then. Requests that block the leader disturb their class nearly each time.
+  // A busy machine disturbs any class now and then. Requests that block the leader disturb their class nearly
+  // each time.
   const blocking = [...classes].filter((name) => {
     const times = sum(({ disturbed }) => disturbed[name]);
     return times > 1 && times > sum(({ options }) => options.rounds) / 2;

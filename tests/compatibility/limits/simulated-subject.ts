@@ -12,8 +12,8 @@ const RESPONSE_TIMEOUT_MS_MAX = 20_000;
 const MIB = 1024 * 1024;
 
 /**
- * Three members and a gateway in this process, on virtual time and with the cache sizes and the pace of compaction of production. Much
- * faster than real processes. A member that would end throws.
+ * Three members and a gateway in this process, on virtual time and with the cache sizes and the pace of
+ * compaction of production. Much faster than real processes. A member that would end throws.
  */
 export function simulatedSubject(seed: number): Subject {
   const slice = { sliceBytesMax: MIB, largeSliceBytesMax: 2 * MIB, sliceRowsMax: 1000 };

@@ -307,8 +307,8 @@ export class StepGenerator {
 }
 
 /**
- * Whether etcd's response is the only right one. A member that lags behind may answer a transaction without operations.
- * etcd also adds a few bytes to a request before it checks the size, and their number varies.
+ * Whether etcd's response is the only right one. A member that lags behind may answer a transaction without
+ * operations. etcd also adds a few bytes to a request before it checks the size, and their number varies.
  */
 function isDecidable({ method, request }: KvRequest): boolean {
   if (method === "txn" && (request.success ?? []).length + (request.failure ?? []).length === 0) return false;
@@ -317,8 +317,8 @@ function isDecidable({ method, request }: KvRequest): boolean {
 }
 
 /**
- * Removes fields that allow several right answers. A lagging member may answer serializable reads. Keys with equal
- * values may come in any order, which the comparison can't allow for when the values are missing.
+ * Removes fields that allow several right answers. A lagging member may answer serializable reads. Keys with
+ * equal values may come in any order, which the comparison can't allow for when the values are missing.
  */
 function withOneResponse<T>(request: T): T {
   if (Array.isArray(request)) return request.map(withOneResponse) as T;

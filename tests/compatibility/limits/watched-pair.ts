@@ -46,7 +46,8 @@ export class WatchedPair {
   }
 
   /**
-   * Waits until all watchers have all events up to `revision`. This revision must change a key that all of them watch.
+   * Waits until all watchers have all events up to `revision`. This revision must change a key that all of
+   * them watch.
    *
    * @param quietMs The longest time without any event. The events of a slow machine may take longer in total.
    * @returns The first difference or missing event, if any.

@@ -1,8 +1,8 @@
 import { checkRun } from "./check-run";
 import { HistoryFormatError, readHistory } from "./history-file";
 
-// `node tests/dist/consistency/checkers/check-history.js FILE…` checks recorded histories again. Exit codes: 0 if all guarantees
-// were kept, 1 if one was broken, 2 if a history could not be read or checked.
+// `node tests/dist/consistency/checkers/check-history.js FILE…` checks recorded histories again. Exit codes:
+// 0 if all guarantees were kept, 1 if one was broken, 2 if a history could not be read or checked.
 
 const paths = process.argv.slice(2);
 if (paths.length === 0) {

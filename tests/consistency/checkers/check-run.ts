@@ -13,7 +13,10 @@ import { checkRevisions, checkRevisionsWithoutLog } from "./revision-replay";
 import { HistoryViolation, NotCheckedError, toReadableJson, reportViolation } from "./violation";
 import { checkWatches } from "./watches";
 
-/** The result of one checker: the guarantee was kept, was broken, or could not be checked. "not checked" doesn't mean success. */
+/**
+ * The result of one checker: the guarantee was kept, was broken, or could not be checked. "not checked"
+ * doesn't mean success.
+ */
 export interface Verdict {
   readonly checker: string;
   readonly kind: "kept" | "broken" | "not checked";
@@ -85,7 +88,11 @@ function changeFields({ revision, key, value, lease }: Change): readonly unknown
   return [revision, key, value, lease];
 }
 
-/** Checks linearizability in two passes, because every write with an unknown outcome multiplies the orders to try. The first search leaves out the unknown writes whose values are not in the log. Any order may omit such writes, so the log needn't be trusted. Only the second, full search can find a violation. */
+/**
+ * Checks linearizability in two passes, because every write with an unknown outcome multiplies the orders to
+ * try. The first search leaves out the unknown writes whose values are not in the log. Any order may omit
+ * such writes, so the log needn't be trusted. Only the second, full search can find a violation.
+ */
 function checkLinearizability({ operations, logs, leases }: RecordedRun, limits: SearchLimits): unknown {
   const expiries = leases.map(earliestExpiry);
   const loggedValues = new Set(logs[0]?.map(({ value }) => value));

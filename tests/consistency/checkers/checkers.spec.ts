@@ -10,9 +10,9 @@ import { randomHistory, type RandomHistory } from "./random-history";
 import { checkRevisions, checkRevisionsWithoutLog } from "./revision-replay";
 import { HistoryViolation } from "./violation";
 
-// Goal: a checker must neither accept a wrong store nor reject a correct one. Method: histories from a model of a
-// correct store must be accepted. The same histories with one relevant mistake must be rejected. fast-check prints the
-// seed of a failure.
+// Goal: a checker must neither accept a wrong store nor reject a correct one. Method: histories from a model
+// of a correct store must be accepted. The same histories with one relevant mistake must be rejected.
+// fast-check prints the seed of a failure.
 const runs = Number(process.env["QUORATE_CHECKER_RUNS"] ?? 15);
 const seeds = fc.integer({ min: 0, max: 0x7fff_ffff });
 

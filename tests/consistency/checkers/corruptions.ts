@@ -4,7 +4,10 @@ import { isOk, type OkOperation, type Operation, type StepResult, type Version }
 import { parseList, formatList } from "./list-append/list-transactions";
 import { withResult, replaceOperation, type RandomHistory } from "./random-history";
 
-/** Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has no suitable operation. */
+/**
+ * Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has
+ * no suitable operation.
+ */
 export type Corruption = (prng: Prng, history: RandomHistory) => readonly Operation[] | undefined;
 
 type Get = OkOperation & { readonly request: { readonly kind: "range"; readonly key: string } };
@@ -12,7 +15,10 @@ type Put = OkOperation & {
   readonly request: { readonly kind: "put"; readonly key: string; readonly value: string };
 };
 
-/** Anomalies that every checker must find. They affect single keys, in histories where no two puts write the same value. */
+/**
+ * Anomalies that every checker must find. They affect single keys, in histories where no two puts write the
+ * same value.
+ */
 export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a value that nobody wrote": (prng, { operations }) => {
     const read = pick(
@@ -193,7 +199,11 @@ function versionReadBy({ outcome }: Get): Version | undefined {
   return outcome.result.kind === "range" ? outcome.result.kvs[0] : undefined;
 }
 
-/** Returns the reads whose revision no transaction compares, so that their result can be changed safely. For a write with an unknown outcome, any other read may be the only information about the compared value, and the search can't decide without it. */
+/**
+ * Returns the reads whose revision no transaction compares, so that their result can be changed safely. For a
+ * write with an unknown outcome, any other read may be the only information about the compared value, and the
+ * search can't decide without it.
+ */
 function uncomparedGets(operations: readonly Operation[]): Get[] {
   const compared = new Set(
     operations

@@ -10,8 +10,8 @@ import {
 import { toReadableJson, reportViolation } from "./violation";
 
 /**
- * Checks that all acknowledged writes are in the final store, or were replaced by a later write. Needs only the final
- * contents, not the store's history.
+ * Checks that all acknowledged writes are in the final store, or were replaced by a later write. Needs only
+ * the final contents, not the store's history.
  *
  * @param contents All keys of the history, read after all operations had ended.
  * @param leasedKeys Keys that a lease may have deleted.

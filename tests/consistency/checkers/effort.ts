@@ -20,7 +20,8 @@ export interface Effort {
 }
 
 /**
- * Checks that a run did enough: operations before, during and after a fault, effective faults, and its duration.
+ * Checks that a run did enough: operations before, during and after a fault, effective faults, and its
+ * duration.
  *
  * @returns A summary in one line.
  * @throws {NotCheckedError} The run did too little. The message has one line for each shortfall.

@@ -12,12 +12,15 @@ export class HistoryFormatError extends Error {
   override readonly name = "HistoryFormatError";
 }
 
-/** The lists of a run that are stored with one line for each item. Each change also has a line, with the number of its log. */
+/**
+ * The lists of a run that are stored with one line for each item. Each change also has a line, with the
+ * number of its log.
+ */
 const LISTS = ["operations", "watches", "leases", "hashes", "appliedAt", "contents"] as const;
 
 /**
- * Converts a run to JSON lines. The first line describes the run. Each other line is one operation, change, watcher,
- * or other item.
+ * Converts a run to JSON lines. The first line describes the run. Each other line is one operation, change,
+ * watcher, or other item.
  */
 export function serializeHistory(run: RecordedRun): string {
   const { title, prefixes, listPrefix, compactRevision } = run;

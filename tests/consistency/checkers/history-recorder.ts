@@ -1,8 +1,8 @@
 import type { Operation, Outcome, StoreRequest } from "./history";
 
 /**
- * Records the calls of clients with one monotonic clock. A client has one call at a time. After an unknown outcome the
- * client may continue, although the store may still execute that call.
+ * Records the calls of clients with one monotonic clock. A client has one call at a time. After an unknown
+ * outcome the client may continue, although the store may still execute that call.
  */
 export class HistoryRecorder {
   readonly operations: Operation[] = [];

@@ -6,7 +6,8 @@
  */
 
 /**
- * One key, or the keys from `key` to before `rangeEnd`. If the end is a single zero character, all keys from `key` on.
+ * One key, or the keys from `key` to before `rangeEnd`. If the end is a single zero character, all keys from
+ * `key` on.
  */
 export interface KeySpan {
   readonly key: string;
@@ -21,7 +22,8 @@ export interface PutStep {
   readonly kind: "put";
   readonly key: string;
   /**
-   * No other put of the history writes the same value to this key. So a value identifies its version and its writer.
+   * No other put of the history writes the same value to this key. So a value identifies its version and its
+   * writer.
    */
   readonly value: string;
   /** The lease's id, in hexadecimal. */
@@ -34,7 +36,9 @@ export interface DeleteStep extends KeySpan {
 
 export type TxnStep = RangeStep | PutStep | DeleteStep;
 
-/** A condition of a transaction on a key. For a missing key, `value` never matches, and the other fields are 0. */
+/**
+ * A condition of a transaction on a key. For a missing key, `value` never matches, and the other fields are 0.
+ */
 export type Comparison =
   | { readonly target: "mod" | "create" | "version"; readonly key: string; readonly equals: number }
   | { readonly target: "value"; readonly key: string; readonly equals: string };
@@ -95,8 +99,8 @@ export interface Operation {
   readonly gateway?: string;
   readonly calledAt: number;
   /**
-   * Infinity while there is no response. For an unknown outcome, the time when the client gave up, which doesn't limit
-   * the effect.
+   * Infinity while there is no response. For an unknown outcome, the time when the client gave up, which
+   * doesn't limit the effect.
    */
   returnedAt: number;
   readonly request: StoreRequest;
@@ -143,8 +147,8 @@ export function isSerializable({ request }: Operation): boolean {
 }
 
 /**
- * The operations that say something about the store. Refused operations had no effect, and failed reads saw nothing.
- * Writes with an unknown outcome are kept, but never return.
+ * The operations that say something about the store. Refused operations had no effect, and failed reads saw
+ * nothing. Writes with an unknown outcome are kept, but never return.
  *
  * @throws {TypeError} An operation returned before it was called.
  */

@@ -9,8 +9,8 @@ export interface RecordedLease {
   /** The times when acknowledged grants and renewals were sent. The TTL can't have started earlier. */
   readonly acknowledged: number[];
   /**
-   * All keys that were attached to this lease, acknowledged or not. No other lease has them, and only the end of this
-   * lease deletes them.
+   * All keys that were attached to this lease, acknowledged or not. No other lease has them, and only the end
+   * of this lease deletes them.
    */
   readonly keys: string[];
   /** The time when the holder revoked the lease, which may then end at any time. Infinity: never. */
@@ -28,12 +28,12 @@ export interface LeaseStatistics {
  * Checks the guarantees for leases:
  *
  * - all keys of a lease are deleted at one revision, and none is left in the end;
- * - this happens only after the TTL has passed since each acknowledged grant and renewal, unless the holder revoked
- *   the lease.
+ * - this happens only after the TTL has passed since each acknowledged grant and renewal, unless the holder
+ *   revoked the lease.
  *
  * @param log All changes, read after all leases had ended.
- * @param appliedAt The time when a revision was first seen. If that is later than it really happened, an early end may
- *   be missed, but no correct store is rejected.
+ * @param appliedAt The time when a revision was first seen. If that is later than it really happened, an
+ *   early end may be missed, but no correct store is rejected.
  * @throws {HistoryViolation}
  */
 export function checkLeases(

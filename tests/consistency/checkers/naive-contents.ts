@@ -44,8 +44,8 @@ export function versionFactoryAt(revision: number): VersionFactory {
 }
 
 /**
- * Returns the effects and the result of `request` with these contents. This is the simplest possible implementation of
- * the API, and all recorded histories are compared with it. Doesn't change `contents`.
+ * Returns the effects and the result of `request` with these contents. This is the simplest possible
+ * implementation of the API, and all recorded histories are compared with it. Doesn't change `contents`.
  */
 export function execute(contents: Contents, request: StoreRequest, stamp: VersionFactory): Execution {
   switch (request.kind) {

@@ -89,8 +89,8 @@ export function refused(client: number, [calledAt, returnedAt]: Span, request: S
 }
 
 /**
- * Creates a log from texts: `a=1` is a put, `a` is a delete. Each text is one revision, starting with 2. Several
- * changes of one revision are joined by `+`.
+ * Creates a log from texts: `a=1` is a put, `a` is a delete. Each text is one revision, starting with 2.
+ * Several changes of one revision are joined by `+`.
  */
 export function log(...revisions: readonly string[]): Change[] {
   return revisions.flatMap((text, index) =>

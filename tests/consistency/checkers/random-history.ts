@@ -13,8 +13,8 @@ export interface RandomHistory {
 const FIRST_REVISION = 1;
 
 /**
- * Creates the history of a correct store. Clients send random calls that take some time. Some calls get no response.
- * Those may take effect normally, much later, or never.
+ * Creates the history of a correct store. Clients send random calls that take some time. Some calls get no
+ * response. Those may take effect normally, much later, or never.
  */
 export function randomHistory(
   prng: Prng,

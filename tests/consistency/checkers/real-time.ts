@@ -10,8 +10,8 @@ export interface OrderedOperation {
 }
 
 /**
- * Checks that the order of revisions agrees with real time. A change must have a higher revision than all operations
- * that had returned before its call. A read must have at least the same.
+ * Checks that the order of revisions agrees with real time. A change must have a higher revision than all
+ * operations that had returned before its call. A read must have at least the same.
  *
  * @throws {HistoryViolation}
  */

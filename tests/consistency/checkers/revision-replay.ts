@@ -34,14 +34,14 @@ export interface ReplayOptions {
  * Checks that `operations` are linearizable in the order of their revisions. Replays `log` in a simple
  * model of the store, in about linear time:
  *
- * - every revision was created by exactly one operation (acknowledged with this revision, or with an unknown outcome),
- *   or by the end of a lease. No refused operation took effect, and no acknowledged one is missing;
+ * - every revision was created by exactly one operation (acknowledged with this revision, or with an unknown
+ *   outcome), or by the end of a lease. No refused operation took effect, and no acknowledged one is missing;
  * - every response is exactly what the store contained at its revision;
  * - no operation comes before another one that had returned before its call, except serializable reads;
  * - the same holds for serializable reads among the operations of one gateway.
  *
- * @param log All changes since the first one, from a member. It shows which writes with an unknown outcome took
- *   effect.
+ * @param log All changes since the first one, from a member. It shows which writes with an unknown outcome
+ *   took effect.
  * @throws {HistoryViolation}
  */
 export function checkRevisions(
@@ -53,8 +53,8 @@ export function checkRevisions(
 }
 
 /**
- * Like {@link checkRevisions}, but builds the log from the acknowledged writes. Only for histories without unknown
- * outcomes and without expired leases.
+ * Like {@link checkRevisions}, but builds the log from the acknowledged writes. Only for histories without
+ * unknown outcomes and without expired leases.
  *
  * @throws {HistoryViolation}
  * @throws {NotCheckedError} The outcome of a write is unknown.
@@ -105,8 +105,8 @@ class RevisionReplay {
       ...relevant,
       ...operations.filter(({ outcome }) => outcome.kind === "refused"),
     ]);
-    // If several operations could have created a revision, the one that was called first has the fewest real-time
-    // constraints.
+    // If several operations could have created a revision, the one that was called first has the fewest
+    // real-time constraints.
     const unknown = relevant.filter(({ outcome }) => outcome.kind === "unknown");
     this.#unknown = new Set(unknown.sort((a, b) => a.calledAt - b.calledAt));
   }
@@ -160,7 +160,10 @@ class RevisionReplay {
     this.#ordered.push({ operation, revision: outcome.revision, isChange: true });
   }
 
-  /** Checks a revision without an acknowledged write. It must come from the end of a lease, from another workload, or from a write with an unknown outcome. */
+  /**
+   * Checks a revision without an acknowledged write. It must come from the end of a lease, from another
+   * workload, or from a write with an unknown outcome.
+   */
   #checkUnacknowledged(revision: number, changes: readonly Change[]): void {
     const put = changes.find(({ value }) => value !== undefined);
     if (put === undefined && this.#isEndOfLease(changes)) return;

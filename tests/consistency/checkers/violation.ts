@@ -6,8 +6,8 @@ export class HistoryViolation extends Error {
 }
 
 /**
- * A history or run proves nothing, because too little happened or a check reached its limits. This doesn't mean
- * success.
+ * A history or run proves nothing, because too little happened or a check reached its limits. This doesn't
+ * mean success.
  */
 export class NotCheckedError extends Error {
   override readonly name = "NotCheckedError";

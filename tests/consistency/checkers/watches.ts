@@ -48,10 +48,11 @@ interface ExpectedEvent {
 }
 
 /**
- * Checks the events of all watchers against `log`, which has all changes in order. Covers etcd's guarantees: filter,
- * ordered, unique, reliable, atomic, bookmarkable, resumable, is-create and prev-kv.
+ * Checks the events of all watchers against `log`, which has all changes in order. Covers etcd's guarantees:
+ * filter, ordered, unique, reliable, atomic, bookmarkable, resumable, is-create and prev-kv.
  *
- * @param compactRevision The last compact revision of the store. Previous versions up to there may be missing.
+ * @param compactRevision The last compact revision of the store. Previous versions up to there may be
+ *   missing.
  * @throws {HistoryViolation}
  */
 export function checkWatches(
@@ -71,8 +72,8 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
     return;
   }
   const matching = log.filter(({ change }) => matchesWatcher(record, change));
-  // Without a start revision, a watcher starts at or before the revision in the response to its creation. It must get
-  // all later changes.
+  // Without a start revision, a watcher starts at or before the revision in the response to its creation. It
+  // must get all later changes.
   const first = start > 0 ? start : Math.min(createdRevision + 1, events[0]?.revision ?? Infinity);
   const expected = matching.filter(({ change }) => change.revision >= first);
   events.forEach((event, index) => {
@@ -140,8 +141,8 @@ function checkVersions(
   const { previous } = event;
   if (!record.prevKv && previous !== undefined)
     reportViolation("a previous version was not requested", { watcher: summarizeWatcher(record), event });
-  // If the revision itself created the key, there is no previous version, even if the key existed and was deleted in
-  // the same revision.
+  // If the revision itself created the key, there is no previous version, even if the key existed and was
+  // deleted in the same revision.
   const expected = now?.createRevision === event.revision ? undefined : before;
   if (!record.prevKv || isSameVersion(previous, expected)) return;
   // Compaction may have deleted the previous version, even right after the event.

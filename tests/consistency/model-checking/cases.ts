@@ -12,8 +12,9 @@ export interface Budget {
 }
 
 /**
- * "messages" are lost, overtaken or repeated. The store's "answers" are lost or late. A "stall" holds back the syncs of a disk.
- * For "old-image", all members lose power, and one starts with its disk from the beginning of the case, which lacks a noted entry.
+ * "messages" are lost, overtaken or repeated. The store's "answers" are lost or late. A "stall" holds back
+ * the syncs of a disk. For "old-image", all members lose power, and one starts with its disk from the
+ * beginning of the case, which lacks a noted entry.
  */
 type Fault =
   | Crash
@@ -33,10 +34,16 @@ export interface SearchCase {
   /** Members that only a change can add. */
   readonly others: number;
   readonly hasObject: boolean;
-  /** The changes that a leader may propose, as `configuration-data.ts` writes them. "@" stands for a new object. */
+  /**
+   * The changes that a leader may propose, as `configuration-data.ts` writes them. "@" stands for a new
+   * object.
+   */
   readonly changes: readonly string[];
   readonly faults: readonly Fault[];
-  /** The places of members that no message of the others reaches, and the other way round. It keeps larger clusters searchable. */
+  /**
+   * The places of members that no message of the others reaches, and the other way round. It keeps larger
+   * clusters searchable.
+   */
   readonly cutOff?: readonly number[];
   readonly budget: Budget;
 }

@@ -4,10 +4,15 @@ import { forbiddingEntry } from "../../../libs/witness/src/notes";
 import type { Budget } from "./cases";
 import type { MemberState, NamedEvent } from "./member-state";
 
-/** A whole cluster, and what the rules must remember of its past. A member's place in `members` is its id minus one. */
+/**
+ * A whole cluster, and what the rules must remember of its past. A member's place in `members` is its id
+ * minus one.
+ */
 export interface ClusterState {
   readonly members: readonly MemberState[];
-  /** The messages under way, in order. The link from member `a` to member `b` is at `a * members.length + b`. */
+  /**
+   * The messages under way, in order. The link from member `a` to member `b` is at `a * members.length + b`.
+   */
   readonly links: readonly (readonly NamedEvent[])[];
   /** Messages that have left the order of their links. */
   readonly late: readonly { readonly to: number; readonly message: NamedEvent }[];
@@ -83,7 +88,11 @@ export function nameOfState(state: WitnessObjectState): string {
   return state.kind === "claimed" ? state.half.join("+") : state.kind;
 }
 
-/** Lets an event happen to the member at a place, and checks the rules. @throws {InvariantError} */
+/**
+ * Lets an event happen to the member at a place, and checks the rules.
+ *
+ * @throws {InvariantError}
+ */
 export function afterEvent(state: ClusterState, at: number, event: NamedEvent): ClusterState {
   const { to: member, sent, readIndex } = state.members[at]!.after(event);
   let { links, leaders, committed, readFloor } = state;
@@ -120,7 +129,9 @@ function checkLeader({ status, log }: MemberState, { committed }: ClusterState):
   );
 }
 
-/** Checks the promise of a leader of two voters that either may be lost, unless a further change has begun. */
+/**
+ * Checks the promise of a leader of two voters that either may be lost, unless a further change has begun.
+ */
 export function checkReserve(state: ClusterState): void {
   const { members, objects } = state;
   const newest = String(objects.length - 1);

@@ -1,7 +1,10 @@
 import { hash } from "node:crypto";
 import { Deque } from "@quorate/base";
 
-/** Returns a hash of all data that `root` leads to. Functions are left out: the core's closures hold no state of their own. */
+/**
+ * Returns a hash of all data that `root` leads to. Functions are left out: the core's closures hold no state
+ * of their own.
+ */
 export function fingerprint(root: unknown): string {
   const instances = new Set<object>();
   const textOf = (value: unknown): string => {

@@ -1,9 +1,9 @@
 /**
  * The states of one member, as a graph that grows on demand.
  *
- * A cluster has millions of states, but they combine only thousands of states of its members. So the real core computes each step of a
- * member once, and the search looks it up from then on. A core can't be copied. To continue from a state, a new core takes all events that
- * first led there.
+ * A cluster has millions of states, but they combine only thousands of states of its members. So the real
+ * core computes each step of a member once, and the search looks it up from then on. A core can't be copied.
+ * To continue from a state, a new core takes all events that first led there.
  */
 import { invariant } from "@quorate/base";
 import type { Configuration, Entry, LogIndex, MemberId, RaftEffect, RaftStatus } from "@quorate/raft";
@@ -75,7 +75,10 @@ export class MemberState {
     return step;
   }
 
-  /** Whether it would lead alone after a power cut, by the core's own timing, if the store had only this open object. */
+  /**
+   * Whether it would lead alone after a power cut, by the core's own timing, if the store had only this open
+   * object.
+   */
   goesOnAlone(open: string): boolean {
     const known = this.#goesOnWith.get(open);
     if (known !== undefined) return known;

@@ -1,8 +1,9 @@
 /**
  * All that can happen next in a cluster.
  *
- * The search has no time. A message may wait for ever, any member may time out, and a voter may claim any half that it belongs to at any
- * moment. So the result doesn't depend on the times at which the core would claim.
+ * The search has no time. A message may wait for ever, any member may time out, and a voter may claim any
+ * half that it belongs to at any moment. So the result doesn't depend on the times at which the core would
+ * claim.
  */
 import { utf8 } from "@quorate/base";
 import type { MemberId, WitnessObjectState } from "@quorate/raft";
@@ -130,7 +131,10 @@ function noteMoves(state: ClusterState, at: number): Move[] {
   });
 }
 
-/** What a member has written alone is gone with its disk. Its peer would then elect it without those writes, so that must be cut off. */
+/**
+ * What a member has written alone is gone with its disk. Its peer would then elect it without those writes,
+ * so that must be cut off.
+ */
 function isImageNoted(state: ClusterState, at: number, { cutOff }: SearchCase): boolean {
   const [object] = state.objects;
   const image = state.images[at]!;

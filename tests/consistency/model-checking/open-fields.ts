@@ -1,4 +1,5 @@
-// Preloaded after `mutants/load-source`. The search tells states apart by all fields of the core, so private fields get public names.
+// Preloaded after `mutants/load-source`. The search tells states apart by all fields of the core, so private
+// fields get public names.
 import { registerHooks } from "node:module";
 
 registerHooks({

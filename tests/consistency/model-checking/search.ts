@@ -1,4 +1,5 @@
-// Visits every state of small clusters with a witness. The arguments name the cases. Default: all that keep the protocol's assumptions.
+// Visits every state of small clusters with a witness. The arguments name the cases. Default: all that keep
+// the protocol's assumptions.
 import { invariant, InvariantError } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { describeMessage } from "../../../libs/raft/testing/describe";

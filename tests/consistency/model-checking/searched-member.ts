@@ -11,12 +11,18 @@ import { SimulatedMember } from "../../../libs/raft/testing/simulated-member";
 /** What can happen to one member. */
 export type Event =
   RaftInput | { readonly kind: "time-out" | "apply-slowly" | "apply-change" | "stall" | "sync" | Crash };
-/** "crash-and-replay" loses the applied state. The member notices "lose-entry", and doesn't notice "lose-disk". */
+/**
+ * "crash-and-replay" loses the applied state. The member notices "lose-entry", and doesn't notice
+ * "lose-disk".
+ */
 export type Crash = "crash" | "crash-and-replay" | "lose-entry" | "lose-disk";
 
 export const TIMEOUT_TICKS = 2;
 
-/** The real core, with a shell that does its work at once. Faults may hold back its syncs, or its applying of changes of the members. */
+/**
+ * The real core, with a shell that does its work at once. Faults may hold back its syncs, or its applying of
+ * changes of the members.
+ */
 export class SearchedMember {
   member: SimulatedMember;
   isStalled = false;

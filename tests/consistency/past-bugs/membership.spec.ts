@@ -64,7 +64,8 @@ describe("membership in the log", () => {
     const scene = new RaftScene("add-nodes 3 learners=1 heartbeat=5", "campaign n1", "stabilize");
     scene.play("change n1 promote n3", "propose n1 only-n3-has-it", "persist n1 count=2");
     scene.play("deliver to=n3", "deliver to=n2 count=1", "drop to=n2", "persist n2 n3 count=2");
-    scene.play("deliver to=n1", "persist n1", "apply n1"); // n1 and n2 have committed the promotion, but n3 doesn't know
+    // n1 and n2 have committed the promotion, but n3 doesn't know.
+    scene.play("deliver to=n1", "persist n1", "apply n1");
     scene.play("drop", "tick n1 count=5", "deliver to=n2 kind=heartbeat", "persist n2", "apply n2");
     expect(scene.play("configuration n1 n2 n3")).toEqual(["n1 1,2,3", "n2 1,2,3", "n3 1,2+3"]);
     scene.play("drop", "crash n1");
@@ -136,7 +137,8 @@ describe("membership in the log", () => {
     const one = new LoneMember({ term: 1 });
     one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: logIndex(180_018) });
     expect(one.status).toMatchObject({ commit: 0, repairUntil: { term: 1, index: 180_018 } });
-    expect(one.effectsOfKind("loss-noticed")).toHaveLength(1); // it doesn't vote for a member with fewer entries
+    // It doesn't vote for a member with fewer entries.
+    expect(one.effectsOfKind("loss-noticed")).toHaveLength(1);
     one.receive(2, append(createLog([1]), 0, 1, { term: 1, commit: 1 }));
     expect(one.status).toMatchObject({ last: { index: 1 }, commit: 1 });
   });

@@ -118,7 +118,8 @@ describe("applying", () => {
 
   it("etcd #8214: a guarded write compares and writes in one step, without a change in between", () => {
     const state = new StateFixture();
-    state.apply([state.entry(guarded(0), guarded(0), guarded(1))]); // three clients, two of which saw the same version
+    // Three clients, two of which saw the same version.
+    state.apply([state.entry(guarded(0), guarded(0), guarded(1))]);
     const { outcomes } = state.apply([state.entry(guarded(2))]);
     expect(outcomes).toMatchObject([[{ ok: true, response: { response: { succeeded: true } } }]]);
     expect(state.machine.position.revision).toBe(5);

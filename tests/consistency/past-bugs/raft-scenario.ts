@@ -10,7 +10,11 @@ export class RaftScene {
     this.play(...commands);
   }
 
-  /** Runs commands one after another. @returns Their output, line by line. */
+  /**
+   * Runs commands one after another.
+   *
+   * @returns Their output, line by line.
+   */
   play(...commands: readonly string[]): string[] {
     return commands.flatMap((text) => {
       const output = this.#environment.run(parseCommand(text, (this.#line += 1)));

@@ -43,7 +43,8 @@ describe("linearizable reads", () => {
   });
 
   it("etcd #7331: a new leader answers no read before it has committed an entry of its own term", () => {
-    const one = new LoneMember({ terms: [1, 1], commit: 1 }); // entry 2 may be committed, but the new leader doesn't know
+    // Entry 2 may be committed, but the new leader doesn't know.
+    const one = new LoneMember({ terms: [1, 1], commit: 1 });
     one.elect(2);
     one.clear();
     const id = one.read();
@@ -58,7 +59,8 @@ describe("linearizable reads", () => {
 
   it("TiKV #9239: a new leader answers at an index of its own term, not at its old commit index", () => {
     const scene = new RaftScene("add-nodes 3", "campaign n1", "stabilize", "propose n1 a");
-    scene.play("persist n1", "deliver to=n2,n3", "persist n2 n3", "deliver to=n1"); // committed, but n2 doesn't know
+    // Committed, but n2 doesn't know.
+    scene.play("persist n1", "deliver to=n2,n3", "persist n2 n3", "deliver to=n1");
     scene.play("drop", "transfer n1 n2");
     expect(scene.status("n2")).toContain("commit=1");
     scene.play("deliver to=n2 kind=timeout-now", "persist n2");

@@ -134,10 +134,13 @@ describe("replication", () => {
     one.elect(2); // entry 2 is the first of term 2
     one.clear();
     one.propose("x");
-    one.receive(3, append(createLog([1, 3]), 1, 2, { term: 3, commit: 1 })); // deposed, and its entries are replaced
+    // Deposed, and its entries are replaced.
+    one.receive(3, append(createLog([1, 3]), 1, 2, { term: 3, commit: 1 }));
     const outcome = { kind: "accepted", match: logIndex(3) } as const;
-    one.receive(2, { kind: "append-response", term: term(2), round: 0, outcome }); // the awaited entry, too late
-    expect(one.effectsOfKind("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the response waits for
+    // The awaited entry, too late.
+    one.receive(2, { kind: "append-response", term: term(2), round: 0, outcome });
+    // The index that the response waits for.
+    expect(one.effectsOfKind("proposed")).toMatchObject([{ index: 3, term: 2 }]);
     expect(one.status).toMatchObject({ last: { term: 3, index: 2 }, commit: 1 });
     expect(one.effectsOfKind("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
   });

@@ -50,7 +50,11 @@ class LogBench {
     this.disk.loseSyncs(rotten);
   }
 
-  /** Starts the member with the data on its disks. @returns Its decision, and the end of its log. */
+  /**
+   * Starts the member with the data on its disks.
+   *
+   * @returns Its decision, and the end of its log.
+   */
   restart(): StartDecision & { readonly last: number } {
     const log = MemoryLogStorage.open(this.disk);
     const anchor = lookUpAnchor(SlottedAnchor.open(this.anchorDisk), log);

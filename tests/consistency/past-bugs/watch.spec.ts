@@ -22,7 +22,8 @@ describe("watches", () => {
     bench.command(1, { kind: "progress", watchers: [watcher(1)] });
     expect(bench.deliveredItems()).toEqual([]);
     bench.hub.acknowledge(stream(1), 1);
-    expect(bench.deliveredItems()).toEqual(["1/1: a@11 a@12 revision=12 next=13"]); // the events show enough progress
+    // The events show enough progress.
+    expect(bench.deliveredItems()).toEqual(["1/1: a@11 a@12 revision=12 next=13"]);
     bench.hub.acknowledge(stream(1), 2);
     bench.command(1, { kind: "progress", watchers: [watcher(1)] });
     expect(bench.deliveredItems()).toEqual(["1/progress 1 revision=12"]);
@@ -70,7 +71,8 @@ describe("watches", () => {
     bench.deliveredItems();
     bench.feed([event("a", 11), event("a", 12)]);
     bench.deliveredItems();
-    bench.feed([event("a", 11), event("a", 12), event("b", 13)], 9); // from a member that starts at an earlier revision
+    // From a member that starts at an earlier revision.
+    bench.feed([event("a", 11), event("a", 12), event("b", 13)], 9);
     bench.feed([event("a", 16)], 15);
     bench.history(14, 16, [event("a", 15)]);
     expect(bench.deliveredItems().flatMap((line) => line.match(/a@\d+/g) ?? [])).toEqual(["a@15", "a@16"]);

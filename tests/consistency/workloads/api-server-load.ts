@@ -19,7 +19,11 @@ interface List {
   readonly objects: readonly StoredObject[];
 }
 
-/** Simulates Kubernetes API servers, one at each gateway. Their writes are guarded by revisions from watch caches, which restart when their stream ends. They also read paginated lists. Calls may fail at any time. At the end all responses are compared with the store's log. */
+/**
+ * Simulates Kubernetes API servers, one at each gateway. Their writes are guarded by revisions from watch
+ * caches, which restart when their stream ends. They also read paginated lists. Calls may fail at any time.
+ * At the end all responses are compared with the store's log.
+ */
 export class ApiServerLoad {
   readonly #names: readonly string[];
   readonly #acknowledged: AcknowledgedObjectWrite[] = [];
@@ -130,7 +134,10 @@ export class ApiServerLoad {
     }
   }
 
-  /** Runs `work`. A failed call is expected. Any other error means an inconsistent response, and is recorded as a violation. */
+  /**
+   * Runs `work`. A failed call is expected. Any other error means an inconsistent response, and is recorded
+   * as a violation.
+   */
   async #attempt(work: () => Promise<void>): Promise<void> {
     try {
       await work();

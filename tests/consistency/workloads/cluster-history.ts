@@ -16,7 +16,10 @@ import { toChange } from "./store-messages";
 
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const WITHIN_MS = 60_000;
-/** How many revisions compaction stays behind the slowest watcher, whose next events need their previous versions. */
+/**
+ * How many revisions compaction stays behind the slowest watcher, whose next events need their previous
+ * versions.
+ */
 const COMPACTION_MARGIN = 300;
 /** The client number of the first watcher in a history. */
 const FIRST_WATCHER = 1_000_000;
@@ -29,8 +32,8 @@ export interface HistoryOptions {
 }
 
 /**
- * Records the calls and events of clients at all gateways, over gRPC and NATS. Each gateway has a watcher that reads
- * from the first revision. At the end all records form one run for the checkers.
+ * Records the calls and events of clients at all gateways, over gRPC and NATS. Each gateway has a watcher
+ * that reads from the first revision. At the end all records form one run for the checkers.
  */
 export class ClusterHistory implements AsyncDisposable {
   readonly recorder = new HistoryRecorder(() => performance.now());
@@ -90,7 +93,9 @@ export class ClusterHistory implements AsyncDisposable {
     return RecordedLoad.start(options, { recorder: this.recorder, prng: this.#prng, stores: this.stores });
   }
 
-  /** Adds the keys under `prefix` to those that the checkers judge. The caller records the operations on them. */
+  /**
+   * Adds the keys under `prefix` to those that the checkers judge. The caller records the operations on them.
+   */
   adopt(prefix: string): void {
     this.#prefixes.add(prefix);
   }
@@ -105,7 +110,11 @@ export class ClusterHistory implements AsyncDisposable {
     return this.#leases;
   }
 
-  /** Compacts up to a margin behind the slowest watcher. @returns The revision; 0 if there was nothing to compact. */
+  /**
+   * Compacts up to a margin behind the slowest watcher.
+   *
+   * @returns The revision; 0 if there was nothing to compact.
+   */
   async compact(): Promise<number> {
     const slowestRevision = Math.min(...this.#watchers.map(({ revision }) => revision));
     const revision = slowestRevision - COMPACTION_MARGIN;
@@ -122,8 +131,8 @@ export class ClusterHistory implements AsyncDisposable {
   }
 
   /**
-   * Waits until all members have the same revision, then reads the history, unless it is compacted, the contents, and a
-   * hash from each gateway's member. No calls may be running.
+   * Waits until all members have the same revision, then reads the history, unless it is compacted, the
+   * contents, and a hash from each gateway's member. No calls may be running.
    */
   async collectRun(): Promise<RecordedRun> {
     const [state] = await settledMemberStates(this.cluster, WITHIN_MS);

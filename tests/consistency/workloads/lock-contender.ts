@@ -14,7 +14,10 @@ export interface LockNames {
   readonly value: string;
 }
 
-/** Takes a lock again and again, and increments a counter under it, until it is stopped. Only the lock guards each increment. */
+/**
+ * Takes a lock again and again, and increments a counter under it, until it is stopped. Only the lock guards
+ * each increment.
+ */
 export class LockContender {
   readonly tokens: number[] = [];
   #stopped = false;
@@ -58,7 +61,10 @@ export async function incrementUnderLock(client: QuorateClient, lock: HeldLock, 
     .commit({ timeoutMs: 3000 });
 }
 
-/** Whether all errors mean that the cluster is unavailable. A `SuppressedError` has two, if the unlock failed after the increment did. */
+/**
+ * Whether all errors mean that the cluster is unavailable. A `SuppressedError` has two, if the unlock failed
+ * after the increment did.
+ */
 export function isOutage(error: unknown): boolean {
   if (error instanceof SuppressedError) return isOutage(error.error) && isOutage(error.suppressed);
   return error instanceof QuorateError || error instanceof ClaimLostError;

@@ -4,20 +4,31 @@ import { prefix, QuorateError, type Job, type Queue, type QuorateClient } from "
 
 import { eventually } from "../../harness/eventually";
 
-/** The queue, and the prefix of the results. A job's payload is a number, and its result is the key with this number. */
+/**
+ * The queue, and the prefix of the results. A job's payload is a number, and its result is the key with this
+ * number.
+ */
 export const QUEUE = { name: "jobs/queue", done: "jobs/done/", ttlSeconds: 3, attemptsMax: 1000 } as const;
 
 const ADD_EVERY_MS = 50;
-/** Every Nth job loses its lease just before its first attempt commits, so that another worker takes it over. */
+/**
+ * Every Nth job loses its lease just before its first attempt commits, so that another worker takes it over.
+ */
 const TAKEOVER_EVERY = 25;
 const TAKEOVER_TIMEOUT_MS = 5000;
-/** Every Nth job is added with a delay. For every Nth job (`FAILING_EVERY`), the handler throws at its first attempt. */
+/**
+ * Every Nth job is added with a delay. For every Nth job (`FAILING_EVERY`), the handler throws at its first
+ * attempt.
+ */
 const DELAYED_EVERY = 7;
 const DELAY_MS = 500;
 const FAILING_EVERY = 11;
 /** Every Nth job is cancelled just after it was added. */
 const CANCELLED_EVERY = 5;
-/** Every Nth job is rescheduled just after it was added. After every Nth job (`PAUSED_EVERY`), the queue is paused. */
+/**
+ * Every Nth job is rescheduled just after it was added. After every Nth job (`PAUSED_EVERY`), the queue is
+ * paused.
+ */
 const RESCHEDULED_EVERY = 3;
 const PAUSED_EVERY = 23;
 /** A worker is restarted after every Nth job that it has begun, as in a deployment. */
@@ -25,7 +36,10 @@ const DEPLOYED_EVERY = 8;
 
 class HandlerFailure extends Error {}
 
-/** Adds, reschedules and cancels jobs, pauses the queue, and works on them until it is stopped. Each job must then have been finished exactly once, or cancelled. */
+/**
+ * Adds, reschedules and cancels jobs, pauses the queue, and works on them until it is stopped. Each job must
+ * then have been finished exactly once, or cancelled.
+ */
 export class QueueLoad {
   readonly violations: string[] = [];
   /** The jobs that the workers of this load have finished. */
@@ -44,7 +58,10 @@ export class QueueLoad {
   /** The job of each fencing token, and the last token of each job. */
   readonly #jobsOfTokens = new Map<number, number>();
   readonly #lastTokens = new Map<number, number>();
-  /** The revisions between which the queue was paused, and the fencing tokens of the jobs that were taken by workers whose release supports pauses. */
+  /**
+   * The revisions between which the queue was paused, and the fencing tokens of the jobs that were taken by
+   * workers whose release supports pauses.
+   */
   readonly #pauses: { readonly from: number; readonly to: number }[] = [];
   readonly #pauseAwareTokens: number[] = [];
   readonly #stopAdding = new AbortController();
@@ -56,7 +73,8 @@ export class QueueLoad {
   /**
    * Starts the producer and the workers. The load takes over the clients, and closes them.
    *
-   * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then, and none is overtaken.
+   * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then,
+   *   and none is overtaken.
    */
   constructor(
     private readonly producer: QuorateClient,
@@ -189,7 +207,8 @@ export class QueueLoad {
       this.finishers.add(client);
     };
     const onError = (error: unknown): void => {
-      // The client may be that of another release, with error classes of its own, so `instanceof` can't be used.
+      // The client may be that of another release, with error classes of its own, so `instanceof` can't be
+      // used.
       const isExpected = "outcome" in (error as object) || (error as Error).name === "ClaimLostError";
       if (!isExpected && !(error instanceof HandlerFailure)) this.violations.push(String(error));
     };

@@ -28,7 +28,11 @@ interface HolderEndpoint {
   readonly address: string;
 }
 
-/** A workload of lease holders, with one lease at a time each. A holder grants a lease, attaches keys, renews it every third of its TTL for a while, then revokes or abandons it. Each acknowledged grant and renewal is recorded for the checkers. */
+/**
+ * A workload of lease holders, with one lease at a time each. A holder grants a lease, attaches keys, renews
+ * it every third of its TTL for a while, then revokes or abandons it. Each acknowledged grant and renewal is
+ * recorded for the checkers.
+ */
 export class RecordedLeases {
   readonly leases: RecordedLease[] = [];
   /** Responses that contradict each other. */
@@ -56,7 +60,11 @@ export class RecordedLeases {
     await Promise.all(this.#holders);
   }
 
-  /** Also waits for the end of all leases. @throws {NotInTimeError} A key lives much longer than its lease. */
+  /**
+   * Also waits for the end of all leases.
+   *
+   * @throws {NotInTimeError} A key lives much longer than its lease.
+   */
   async stop(withinMs: number): Promise<void> {
     await this.abandon();
     const { store } = this.dependencies.endpoints[0]!;

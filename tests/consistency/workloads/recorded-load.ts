@@ -25,8 +25,8 @@ export interface LoadOptions {
 const PAUSE_AFTER_FAILURE_MS = 20;
 
 /**
- * Recorded clients that call a store, one call at a time each, until they are stopped. Each written value is unique.
- * After a failure a client reads first, so that its next writes fit the store.
+ * Recorded clients that call a store, one call at a time each, until they are stopped. Each written value is
+ * unique. After a failure a client reads first, so that its next writes fit the store.
  */
 export class RecordedLoad {
   readonly #keys: readonly string[];

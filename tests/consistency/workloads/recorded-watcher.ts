@@ -15,8 +15,9 @@ export interface WatcherOptions {
 }
 
 /**
- * Watches all keys at one gateway from the first revision. When its stream ends, it opens a new one at the next
- * revision, as clients do. The checkers read each stream, and the streams together are the log of the store.
+ * Watches all keys at one gateway from the first revision. When its stream ends, it opens a new one at the
+ * next revision, as clients do. The checkers read each stream, and the streams together are the log of the
+ * store.
  */
 export class RecordedWatcher {
   readonly records: WatchRecord[] = [];

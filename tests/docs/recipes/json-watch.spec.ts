@@ -28,8 +28,8 @@ describe("watches over NATS", () => {
     await cluster?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  // A watch "from now on" never shows a change that was acknowledged before it was requested, whoever made it. So its first event must
-  // be the write that comes after it.
+  // A watch "from now on" never shows a change that was acknowledged before it was requested, whoever made
+  // it. So its first event must be the write that comes after it.
   it("of the client library begin after earlier writes of another client", async () => {
     const servers = cluster.brokerUrl;
     await using watcher = await QuorateClient.connect({ servers, cluster: cluster.name });

@@ -13,7 +13,10 @@ export interface RecipeLanguage {
 
 const PAGES = "docs/tasks/clients/recipes";
 
-/** Writes all programs of `docs/tasks/clients/recipes/<page>.md` to `directory`, as they stand there except for the address of the broker. */
+/**
+ * Writes all programs of `docs/tasks/clients/recipes/<page>.md` to `directory`, as they stand there except
+ * for the address of the broker.
+ */
 function writePrograms(page: string, directory: string, brokerUrl: string): void {
   mkdirSync(directory);
   const text = readFileSync(join(repositoryRoot, PAGES, `${page}.md`), "utf8");

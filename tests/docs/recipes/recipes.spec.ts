@@ -10,9 +10,9 @@ import { RecipeProgram } from "./recipe-program";
 const RECOVERY_MS = 60_000;
 const VISITS_PER_RUN = 50;
 
-// Goal: the recipes work as they stand in the docs, also when a gateway and the broker are lost in the middle. Method: the programs of
-// all languages run at once on the same keys. They are started again when they end, until the faults are over. Then nothing may be lost,
-// doubled or stuck.
+// Goal: the recipes work as they stand in the docs, also when a gateway and the broker are lost in the
+// middle. Method: the programs of all languages run at once on the same keys. They are started again when
+// they end, until the faults are over. Then nothing may be lost, doubled or stuck.
 describe("the recipes", () => {
   let cluster: QuorateCluster;
   let client: QuorateClient;
@@ -174,7 +174,8 @@ describe("the recipes", () => {
         await eventually("the worker to run", { withinMs: RECOVERY_MS }, () => worker.lines.length === 1);
         await queue.pause();
         const id = await queue.add(`${300 + at}`);
-        // A recipe returns an abandoned job also during a pause. After the second time, it has had its turn to take the job.
+        // A recipe returns an abandoned job also during a pause. After the second time, it has had its turn
+        // to take the job.
         for (let round = 0; round < 2; round += 1) {
           await client.delete(`work/ready/${id}`);
           await eventually("the job to return", { withinMs: RECOVERY_MS }, () =>

@@ -12,15 +12,19 @@ import { Progress, type ApplicationPart } from "./progress";
 import { STABLE_MS } from "./waits";
 
 /**
- * The time in which every part of the application must work again, after a fault or the operator's last step. etcd's Go client needs 16 s
- * to give up a frozen server, and a lock whose holder was cut off meanwhile is free only after its TTL.
+ * The time in which every part of the application must work again, after a fault or the operator's last step.
+ * etcd's Go client needs 16 s to give up a frozen server, and a lock whose holder was cut off meanwhile is
+ * free only after its TTL.
  */
 export const WORKS_WITHIN_MS = 40_000;
 export const USER = "app";
 
 const INSTANCES = ["a", "b"];
 const FIRST_PASSWORD = "first";
-/** The successes that a part needs before it counts as working again. The first may be that of a call which was answered before the fault. */
+/**
+ * The successes that a part needs before it counts as working again. The first may be that of a call which
+ * was answered before the fault.
+ */
 const SUCCESSES_NEEDED = 2;
 
 /** The application that runs through all events. It knows all addresses, and is never restarted. */
@@ -72,7 +76,11 @@ export class Application {
     });
   }
 
-  /** Waits until each part has succeeded again, and loses no more calls. @returns A finding for each part that has not done so in time. */
+  /**
+   * Waits until each part has succeeded again, and loses no more calls.
+   *
+   * @returns A finding for each part that has not done so in time.
+   */
   async stalledParts(parts: readonly ApplicationPart[] = this.progress.parts): Promise<string[]> {
     const from = performance.now();
     const stalled = (): ApplicationPart[] =>

@@ -22,9 +22,10 @@ export interface WatchLine {
 }
 
 /**
- * The part of the application that speaks etcd's API: puts, a watch that requires a leader, and a session. etcdctl holds the last two,
- * so that etcd's own Go client decides when to reconnect and when to give up. It exits where a Go program would see a closed channel,
- * and is then started again where that program would call again.
+ * The part of the application that speaks etcd's API: puts, a watch that requires a leader, and a session.
+ * etcdctl holds the last two, so that etcd's own Go client decides when to reconnect and when to give up. It
+ * exits where a Go program would see a closed channel, and is then started again where that program would
+ * call again.
  */
 export class EtcdInstance {
   readonly puts: WriteLoad;

@@ -1,8 +1,9 @@
 /**
  * The clients that join the application for one single failure.
  *
- * Clients leave a failed process and don't come back. So after a few events, the next fault might hit a process that none of the
- * application's own clients uses, and prove nothing. These clients are new, and are spread over all machines.
+ * Clients leave a failed process and don't come back. So after a few events, the next fault might hit a
+ * process that none of the application's own clients uses, and prove nothing. These clients are new, and are
+ * spread over all machines.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { QuorateClient } from "@quorate/client";
@@ -21,14 +22,22 @@ import { Probe, probeLibrary, type ProbeCalls } from "./probe";
 import { logToJournal, Progress } from "./progress";
 
 const LIBRARY_CLIENTS = 6;
-/** The delay between the starts of two clients. A lease is renewed every 3.3 s, so the fault hits some clients just before a renewal. */
+/**
+ * The delay between the starts of two clients. A lease is renewed every 3.3 s, so the fault hits some clients
+ * just before a renewal.
+ */
 const CLIENT_STAGGER_MS = 540;
-/** The timeout of a call to etcd's API. It is the client library's default, because etcd's clients have none. */
+/**
+ * The timeout of a call to etcd's API. It is the client library's default, because etcd's clients have none.
+ */
 const ETCD_CALL_MS = 5000;
 const WAIT = { withinMs: WORKS_WITHIN_MS };
 
 export class ExtraClients implements AsyncDisposable {
-  /** The number of clients started so far. Each client's name has a new number, so that it finds no keys of earlier clients. */
+  /**
+   * The number of clients started so far. Each client's name has a new number, so that it finds no keys of
+   * earlier clients.
+   */
   static #started = 0;
   readonly #library = new Progress();
   readonly #etcd = new Map<Machine, Progress>();
@@ -80,7 +89,10 @@ export class ExtraClients implements AsyncDisposable {
     progress.trackLoss(`the session of ${name}`, await client.session());
   }
 
-  /** Connects again and again until the library, which picks one of its addresses at random, has chosen this machine's broker. A client with only one address would not be like the application's. */
+  /**
+   * Connects again and again until the library, which picks one of its addresses at random, has chosen this
+   * machine's broker. A client with only one address would not be like the application's.
+   */
   #connectAt({ name, ip }: Machine): Promise<QuorateClient> {
     const sockets = async (): Promise<string[]> =>
       (await succeed("ss", ["-Htn", "state", "established", "dst", `${ip}:4222`])).match(/\S+:\d+/g) ?? [];

@@ -10,7 +10,11 @@ import { Deliveries, type ApplicationPart, type Progress } from "./progress";
 const STEP_EVERY_MS = 700;
 const ACCOUNTS = 5;
 
-/** One instance of a microservice that uses the client library as the manual shows. It retries calls that fail, and replaces a lost session. But it never replaces its client, its informer or its worker: the library must keep those working through every fault. */
+/**
+ * One instance of a microservice that uses the client library as the manual shows. It retries calls that
+ * fail, and replaces a lost session. But it never replaces its client, its informer or its worker: the
+ * library must keep those working through every fault.
+ */
 export class Instance {
   readonly informer: Informer<string>;
   /** Observations that no correct store could produce. */

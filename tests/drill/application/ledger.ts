@@ -7,7 +7,10 @@ export interface Receipt {
   readonly revision?: number;
 }
 
-/** The data loss that a recovery command has announced: the writes after `keptRevision`, in a cluster that was down by the time `downAt`. */
+/**
+ * The data loss that a recovery command has announced: the writes after `keptRevision`, in a cluster that was
+ * down by the time `downAt`.
+ */
 export interface AnnouncedLoss {
   readonly keptRevision: number;
   readonly downAt: number;
@@ -34,12 +37,19 @@ export class Ledger {
     }
   }
 
-  /** Returns the writes that were acknowledged before `time`, are not stored, and whose loss no command has announced. */
+  /**
+   * Returns the writes that were acknowledged before `time`, are not stored, and whose loss no command has
+   * announced.
+   */
   missing(stored: { has(key: string): boolean }, time: number): Receipt[] {
     return this.#lostWrites(stored, time).filter((receipt) => !this.#allowedLosses.has(receipt));
   }
 
-  /** Forgets the lost writes and the announcements, so that the next event is judged by itself. @returns The number of lost writes. */
+  /**
+   * Forgets the lost writes and the announcements, so that the next event is judged by itself.
+   *
+   * @returns The number of lost writes.
+   */
   settle(stored: { has(key: string): boolean }, time: number): number {
     const lost = new Set(this.#lostWrites(stored, time));
     this.#receipts = this.#receipts.filter((receipt) => !lost.has(receipt));

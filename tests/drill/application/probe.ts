@@ -3,23 +3,32 @@ import { prefix, type QuorateClient } from "@quorate/client";
 import { KEYS } from "./keys";
 import { Deliveries, type Progress } from "./progress";
 
-/** The interval between a probe's calls. A wait that ends with a failed call is overestimated by up to this much. */
+/**
+ * The interval between a probe's calls. A wait that ends with a failed call is overestimated by up to this
+ * much.
+ */
 const CALL_EVERY_MS = 250;
 
-/** All probes call at the same moment, so that the cluster can batch their calls. A whole cluster shares the CPU with them. */
+/**
+ * All probes call at the same moment, so that the cluster can batch their calls. A whole cluster shares the
+ * CPU with them.
+ */
 const steps = new Set<() => void>();
 setInterval(() => steps.forEach((step) => step()), CALL_EVERY_MS).unref();
 
 export interface ProbeCalls {
   readonly put: (key: string, value: string) => Promise<unknown>;
-  /** `get` and `list` are both linearizable. A gateway sends the read of a key to the leader, and that of a prefix to its home member. */
+  /**
+   * `get` and `list` are both linearizable. A gateway sends the read of a key to the leader, and that of a
+   * prefix to its home member.
+   */
   readonly get: (key: string) => Promise<unknown>;
   readonly list: (keyPrefix: string) => Promise<unknown>;
 }
 
 /**
- * Begins a write and a read at a steady pace, whether or not the earlier ones have ended, as the requests of a service's users do. It writes
- * rising numbers to one key, and its owner reports those that a watcher sees.
+ * Begins a write and a read at a steady pace, whether or not the earlier ones have ended, as the requests of
+ * a service's users do. It writes rising numbers to one key, and its owner reports those that a watcher sees.
  */
 export class Probe implements Disposable {
   readonly key: string;
@@ -49,7 +58,10 @@ export class Probe implements Disposable {
   }
 }
 
-/** Probes a client of the library, with its default timeouts. The watcher is an informer, which ends with the client. */
+/**
+ * Probes a client of the library, with its default timeouts. The watcher is an informer, which ends with the
+ * client.
+ */
 export function probeLibrary(name: string, client: QuorateClient, progress: Progress): Probe {
   const calls: ProbeCalls = {
     put: (key, value) => client.put(key, value),

@@ -1,6 +1,9 @@
 import { messageOf } from "@quorate/base";
 
-/** A call, a step of a loop, or the delivery of an event to its watcher. Times are those of `performance.now()`. */
+/**
+ * A call, a step of a loop, or the delivery of an event to its watcher. Times are those of
+ * `performance.now()`.
+ */
 export interface Call {
   readonly beganAt: number;
   /** `undefined` while the call is in progress. */
@@ -46,7 +49,11 @@ export class ApplicationPart {
 
   constructor(readonly name: string) {}
 
-  /** Makes a call and records it. @throws What the call throws. */
+  /**
+   * Makes a call and records it.
+   *
+   * @throws What the call throws.
+   */
   async attempt<T>(work: () => Promise<T>): Promise<T> {
     const call: Call = { beganAt: performance.now() };
     this.calls.push(call);
@@ -75,8 +82,8 @@ export class ApplicationPart {
 }
 
 /**
- * Measures how long numbered writes take from their acknowledgement to a watcher or worker. A gap between two events would not do: it also
- * grows when the writer waits, and it doesn't show a watcher that lags.
+ * Measures how long numbered writes take from their acknowledgement to a watcher or worker. A gap between two
+ * events would not do: it also grows when the writer waits, and it doesn't show a watcher that lags.
  */
 export class Deliveries {
   readonly #awaited = new Map<number, Call>();
@@ -98,14 +105,20 @@ export class Deliveries {
     this.part.succeed();
   }
 
-  /** Records the delivery of all writes up to this one. It is for a watcher, which after a compaction sees only the newest write. */
+  /**
+   * Records the delivery of all writes up to this one. It is for a watcher, which after a compaction sees
+   * only the newest write.
+   */
   arriveUpTo(write: number): void {
     this.#arrivedUpTo = Math.max(this.#arrivedUpTo, write);
     for (const awaited of this.#awaited.keys()) if (awaited <= write) this.#record(awaited);
     this.part.succeed();
   }
 
-  /** Only an arrival is recorded, because a disaster may lose a write. Other checks find the events and jobs that never arrive. */
+  /**
+   * Only an arrival is recorded, because a disaster may lose a write. Other checks find the events and jobs
+   * that never arrive.
+   */
   #record(write: number): void {
     const call = this.#awaited.get(write);
     if (call !== undefined) this.part.calls.push({ ...call, endedAt: performance.now() });

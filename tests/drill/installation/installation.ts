@@ -7,7 +7,10 @@ import type { Topology } from "../table";
 import { QUORATE, TRACING, type Profile, type SecretKind } from "./profile";
 import { HEALTH_PORTS, Unit, type Machine, type Service } from "./unit";
 
-/** A cluster on its machines. The subclasses hold what the manual says differently for members and for separate services. */
+/**
+ * A cluster on its machines. The subclasses hold what the manual says differently for members and for
+ * separate services.
+ */
 export abstract class Installation implements OperatedCluster {
   /** The cluster's name on NATS. */
   readonly cluster = "prod";
@@ -140,7 +143,10 @@ export abstract class Installation implements OperatedCluster {
     }
   }
 
-  /** Reloads the certificates in the brokers and in the operator's clients, which don't notice replaced files by themselves. */
+  /**
+   * Reloads the certificates in the brokers and in the operator's clients, which don't notice replaced files
+   * by themselves.
+   */
   reloadCertificates(): void {
     this.#reloadBrokers();
     this.operator[Symbol.dispose]();
@@ -166,7 +172,10 @@ export abstract class Installation implements OperatedCluster {
     });
   }
 
-  /** Waits until all members have their roles, all services are ready, and `doctor` says that a machine may be lost. */
+  /**
+   * Waits until all members have their roles, all services are ready, and `doctor` says that a machine may be
+   * lost.
+   */
   async untilHealthy(): Promise<void> {
     await this.operator.untilConverged(namesOf(this.voters), namesOf(this.standbys));
     for (const unit of this.units) await this.untilReady(unit);
@@ -177,7 +186,12 @@ export abstract class Installation implements OperatedCluster {
     );
   }
 
-  /** Runs a command once, against a machine's client address. @returns Its output. @throws {Error} It has failed. */
+  /**
+   * Runs a command once, against a machine's client address.
+   *
+   * @returns Its output.
+   * @throws {Error} It has failed.
+   */
   async command(machine: Machine, ...args: readonly string[]): Promise<string> {
     return checkedOutput(args, await this.operator.quorate(machine.name, ...args));
   }
@@ -229,7 +243,10 @@ export function namesOf(machines: readonly Machine[]): string[] {
   return machines.map(({ name }) => name);
 }
 
-/** Reads from a command's output after which revision writes may be lost. Returns `Infinity` if it announces no loss. */
+/**
+ * Reads from a command's output after which revision writes may be lost. Returns `Infinity` if it announces
+ * no loss.
+ */
 export function parseKeptRevision(output: string): number {
   const losses = output.matchAll(/^(?:May be lost|LOST): .*?after revision (\d+)/gm);
   return Math.min(...[...losses].map(([, revision]) => Number(revision)));

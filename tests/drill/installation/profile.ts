@@ -32,7 +32,10 @@ export const TRACING = [
 /** The owners of NATS secrets, by the flag of `broker-config` without its plural. */
 export type SecretKind = "client" | "node" | "gateway" | "fanout" | "backup";
 
-/** The production-like configuration: the files and flags that turn all features on. The product's own commands make the certificates and secrets. */
+/**
+ * The production-like configuration: the files and flags that turn all features on. The product's own
+ * commands make the certificates and secrets.
+ */
 export class Profile {
   readonly certificates: IssuedCertificates;
   /** The number of batches of spans that the collector has received. */

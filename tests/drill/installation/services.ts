@@ -10,7 +10,10 @@ import { HEALTH_PORTS, type Machine, type Service } from "./unit";
 
 export const ROUTE_PORT = 6222;
 
-/** A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in docs/tasks/services-apart.md. */
+/**
+ * A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in
+ * docs/tasks/services-apart.md.
+ */
 export class Services extends Installation {
   protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
 
@@ -58,8 +61,9 @@ export class Services extends Installation {
   }
 
   /**
-   * Adds addresses, mTLS and users to the configuration that Quorate ships. It leaves the pings at NATS's defaults, as a user's brokers may
-   * have them. These brokers then keep an unresponsive connection for minutes.
+   * Adds addresses, mTLS and users to the configuration that Quorate ships. It leaves the pings at NATS's
+   * defaults, as a user's brokers may have them. These brokers then keep an unresponsive connection for
+   * minutes.
    *
    * @returns The path of the file.
    */

@@ -1,4 +1,5 @@
-// Finds the processes that carry traffic, so that a fault doesn't hit one that nobody uses. It needs separate brokers, with their monitoring endpoint.
+// Finds the processes that carry traffic, so that a fault doesn't hit one that nobody uses. It needs separate
+// brokers, with their monitoring endpoint.
 import { setTimeout as pause } from "node:timers/promises";
 
 import type { Installation } from "./installation";
@@ -23,7 +24,10 @@ interface Connections {
   }[];
 }
 
-/** Returns the connection on which a process of this service sends the most messages now. The leader sends more than other raft-nodes. */
+/**
+ * Returns the connection on which a process of this service sends the most messages now. The leader sends
+ * more than other raft-nodes.
+ */
 export async function busiestLink(installation: Installation, service: Service): Promise<Link> {
   const before = new Map((await linksOf(installation, service)).map(({ id, sent }) => [id, sent]));
   await pause(SAMPLE_MS);

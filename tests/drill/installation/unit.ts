@@ -71,7 +71,8 @@ export class Unit {
   }
 
   async kill(): Promise<void> {
-    // A member's broker would otherwise outlive it for a moment, and close its clients' connections gracefully.
+    // A member's broker would otherwise outlive it for a moment, and close its clients' connections
+    // gracefully.
     const children = this.pause().slice(1);
     const ended = this.#process.kill();
     for (const pid of children.toReversed()) process.kill(pid, "SIGKILL");

@@ -28,7 +28,8 @@ async function untilServing(members: MemberCluster, name: string): Promise<HttpC
   return http;
 }
 
-// Goal: "who deleted this key?" is one command, whichever member got the request. Method: each member gets requests over another protocol.
+// Goal: "who deleted this key?" is one command, whichever member got the request. Method: each member gets
+// requests over another protocol.
 describe("the audit logs of three members", () => {
   let members: MemberCluster;
   let http: HttpCaller;

@@ -21,8 +21,8 @@ const PLANTED = {
   value: "planted-value-of-a-key",
 };
 
-// Goal: passwords, tokens and values don't leak. Method: a member does a bit of everything with texts that are easy to find, and
-// everything that it shows to others is searched for them.
+// Goal: passwords, tokens and values don't leak. Method: a member does a bit of everything with texts that
+// are easy to find, and everything that it shows to others is searched for them.
 describe("a member with users", () => {
   let directory: TemporaryDirectory;
   let collector: TraceCollector;
@@ -56,7 +56,11 @@ describe("a member with users", () => {
     await directory?.[Symbol.asyncDispose]();
   });
 
-  /** Uses users, keys and leases, rightly and wrongly. @returns The texts of all errors. */
+  /**
+   * Uses users, keys and leases, rightly and wrongly.
+   *
+   * @returns The texts of all errors.
+   */
   async function doEverything(): Promise<readonly string[]> {
     const { address, natsUrl } = members.planOf("m1");
     const http = new HttpCaller(address);
@@ -108,7 +112,10 @@ describe("a member with users", () => {
     return errors;
   }
 
-  /** A diagnostic report of Node, as an operator takes it of a process that hangs, or gets it of one that has crashed. */
+  /**
+   * A diagnostic report of Node, as an operator takes it of a process that hangs, or gets it of one that has
+   * crashed.
+   */
   async function crashReport(): Promise<string> {
     members.signal("m1", "SIGUSR2");
     return eventually("a report", WITHIN, () => {

@@ -73,8 +73,9 @@ async function memberWithSecrets(): Promise<Deployment> {
   };
 }
 
-// Goal: whatever the broker permits, an application gets only what its user may read. Method: ann may read and write below open/. All
-// ways over NATS are tried as her and as nobody, for keys below secret/, in both topologies. The tests build on each other.
+// Goal: whatever the broker permits, an application gets only what its user may read. Method: ann may read
+// and write below open/. All ways over NATS are tried as her and as nobody, for keys below secret/, in both
+// topologies. The tests build on each other.
 describe.each([
   ["services apart, with quorate broker-config", servicesApart],
   [

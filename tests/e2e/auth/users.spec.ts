@@ -10,7 +10,8 @@ const WITHIN = { withinMs: 20_000 };
 const START = { withinMs: 60_000 };
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-// Goal: once users have to log in, nobody hears of a change without permission, on any way. Method: watches from before, of every kind.
+// Goal: once users have to log in, nobody hears of a change without permission, on any way. Method: watches
+// from before, of every kind.
 describe("a member with users", () => {
   let members: MemberCluster;
   let http: HttpCaller;

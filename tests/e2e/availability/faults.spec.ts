@@ -105,7 +105,9 @@ describe("a cluster of three members", () => {
   }, 90_000);
 });
 
-/** Errors that etcd's clients would misunderstand. Without a leader only an unknown outcome may be reported. */
+/**
+ * Errors that etcd's clients would misunderstand. Without a leader only an unknown outcome may be reported.
+ */
 function unexpected(load: WriteLoad): string[] {
   return load.failed
     .filter(({ code, text }) => !WITHOUT_QUORUM.some((error) => error.code === code && error.text === text))

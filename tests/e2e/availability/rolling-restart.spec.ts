@@ -9,10 +9,10 @@ import { WriteLoad } from "../support/write-load";
 const WITHIN_MS = 60_000;
 const PREFIX = "rolling/";
 
-// Goal: a rolling restart under load causes no error for clients that try the next endpoint when one is unavailable.
-// Method: three `quorate member` processes get SIGTERM one after another, each once the former is ready again. Writers
-// start at different members, and a watcher resumes at the next one. Terms and logs would show a leadership that timed
-// out instead of being handed over. No time is measured.
+// Goal: a rolling restart under load causes no error for clients that try the next endpoint when one is
+// unavailable. Method: three `quorate member` processes get SIGTERM one after another, each once the former
+// is ready again. Writers start at different members, and a watcher resumes at the next one. Terms and logs
+// would show a leadership that timed out instead of being handed over. No time is measured.
 describe("members that are restarted one after the other", () => {
   let members: MemberCluster;
   let addresses: readonly string[];
@@ -84,7 +84,8 @@ describe("members that are restarted one after the other", () => {
       const { status, text } = await page(last!, "/readyz");
       return status === 503 && text.includes("[-]not_stopping failed");
     });
-    // Two signals within half a second count as one, because some programs forward a signal that the whole group got.
+    // Two signals within half a second count as one, because some programs forward a signal that the whole
+    // group got.
     await eventually(`${last} to end`, { withinMs: WITHIN_MS, everyMs: 100 }, () => {
       members.signal(last!, "SIGTERM");
       return members.hasEnded(last!);

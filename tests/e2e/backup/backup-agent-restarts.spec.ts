@@ -14,8 +14,9 @@ const WITHIN_MS = 60_000;
 /** An agent tries each of three brokers once a second. A restarted broker refuses its old credential. */
 const REFUSALS_PER_SECOND_MAX = 3;
 
-// Goal: an agent beside a member continues to make backups after a rolling restart of the members and their brokers.
-// Each restarted broker has a new credential for it. The agent starts before the members, and before its target is usable.
+// Goal: an agent beside a member continues to make backups after a rolling restart of the members and their
+// brokers. Each restarted broker has a new credential for it. The agent starts before the members, and before
+// its target is usable.
 describe("a backup agent beside a member", () => {
   let members: MemberCluster;
   let directory: TemporaryDirectory;

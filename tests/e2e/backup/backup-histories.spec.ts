@@ -163,7 +163,8 @@ describe("a target through the accidents of one member", () => {
   });
 });
 
-// Goal: what a real member remembers over its restarts tells a lost target, and a rollback whose revisions are compacted.
+// Goal: what a real member remembers over its restarts tells a lost target, and a rollback whose revisions
+// are compacted.
 it("a member vouches for its backups, and for their target", async () => {
   await using members = await MemberCluster.plan({ members: 1 });
   await using directory = await temporaryDirectory("memory");

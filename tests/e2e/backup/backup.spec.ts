@@ -31,8 +31,9 @@ const S3_CREDENTIALS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3
 const LOOK_MS = 5000;
 const CLOCKS_MS = 100;
 
-// Goal: backups work from end to end under load. Agents come and go while they make a chain of backups. Then the
-// cluster is lost, and a new one starts at a revision in the middle of the chain. Corrupt backups are refused.
+// Goal: backups work from end to end under load. Agents come and go while they make a chain of backups. Then
+// the cluster is lost, and a new one starts at a revision in the middle of the chain. Corrupt backups are
+// refused.
 describe("backups of a cluster under load", () => {
   let scene: LoadedCluster;
   let directory: TemporaryDirectory;

@@ -30,7 +30,8 @@ function quorate(...args: readonly string[]): Promise<ProcessResult> {
 
 const whereMinioIs = findProgram(MINIO.program) === undefined ? it.skip : it;
 
-// Goal: an agent backs up a member to a real S3 server through a bad connection. Then the server hangs, and the member is lost.
+// Goal: an agent backs up a member to a real S3 server through a bad connection. Then the server hangs, and
+// the member is lost.
 describe("a backup agent whose object storage is in trouble", () => {
   whereMinioIs(
     "makes whole backups, ends in seconds, and leaves enough to restore the cluster",

@@ -13,8 +13,8 @@ interface Finding {
   readonly remedy?: string;
 }
 
-// Goal: `quorate check` predicts the behaviour of a command line. Method: a member is configured, checked, started and
-// checked again.
+// Goal: `quorate check` predicts the behaviour of a command line. Method: a member is configured, checked,
+// started and checked again.
 describe("quorate check", () => {
   let members: MemberCluster;
 

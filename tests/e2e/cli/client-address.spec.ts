@@ -13,7 +13,10 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 const WITHIN_MS = 20_000;
 const TRANSACTION = 'mod("k") > "0"\n\nput other 4\nget k\ndel none\n\nget k\n\n';
 
-/** Commands whose output must be that of etcdctl, with their standard input. Before each of them, only the key `k` exists. */
+/**
+ * Commands whose output must be that of etcdctl, with their standard input. Before each of them, only the key
+ * `k` exists.
+ */
 const SCRIPT: readonly (readonly [args: string, input?: string])[] = [
   ["--hex get k"],
   ["get k -w=json"],

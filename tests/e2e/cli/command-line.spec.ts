@@ -164,7 +164,10 @@ describe("the command line on a cluster", () => {
     );
   }, 60_000);
 
-  /** Prints the pids of children that are hard to end: one ignores signals, one is an orphan, and one has its own session. */
+  /**
+   * Prints the pids of children that are hard to end: one ignores signals, one is an orphan, and one has its
+   * own session.
+   */
   const FAMILY = `sh -c 'trap "" TERM INT HUP; echo $$; exec sleep 100' &
     (sh -c 'echo $$; exec sleep 100' &)
     setsid sh -c 'echo $$; exec sleep 100' &

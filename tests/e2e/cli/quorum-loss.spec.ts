@@ -14,7 +14,8 @@ const ROOT = ["--user", "root:secret"];
 /** Many times the `--timeout` of the commands, because all run at once on a busy machine. */
 const END_MS = 12_000;
 
-// Goal: the tools work exactly when the cluster doesn't. Method: one of two members is left, with users on. At last it is paused.
+// Goal: the tools work exactly when the cluster doesn't. Method: one of two members is left, with users on.
+// At last it is paused.
 describe("the command line without a majority", () => {
   let cluster: MemberCluster;
   let left: string;

@@ -1,4 +1,5 @@
-// Goal: a command that root runs opens no file as root that the member's user has named. Files that root names itself stay usable.
+// Goal: a command that root runs opens no file as root that the member's user has named. Files that root
+// names itself stay usable.
 import { randomBytes } from "node:crypto";
 import { chmodSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -50,8 +50,9 @@ class ControllerProcess {
   }
 }
 
-// Goal: declared deployments become real and stay so after any failure. There are never too many pods, and only the
-// leader writes. Method: two controllers run as processes, and a watch records all changes for a check at the end.
+// Goal: declared deployments become real and stay so after any failure. There are never too many pods, and
+// only the leader writes. Method: two controllers run as processes, and a watch records all changes for a
+// check at the end.
 describe("two competing controllers over a cluster of real processes", () => {
   let cluster: QuorateCluster;
   let client: QuorateClient;
@@ -77,7 +78,11 @@ describe("two competing controllers over a cluster of real processes", () => {
     controllers.set(controller.name, controller);
   }
 
-  /** The leading controller. @param other Wait until another one leads. */
+  /**
+   * The leading controller.
+   *
+   * @param other Wait until another one leads.
+   */
   function active(other?: ControllerProcess): Promise<ControllerProcess> {
     return eventually("a controller to lead", { withinMs: convergeMaxMs }, async () => {
       const name = (await client.election("controllers/deployments").leader())?.text;

@@ -12,8 +12,8 @@ const PACKAGES = { "@nats-io/transport-node": connectPresent, nats: connectEarli
 const timeoutMs = 30_000;
 const credentials = { user: "root", password: "pass-of-root" };
 
-// Goal: an application's own connection does all that the library's does. Method: one member with its own broker, whose permissions
-// are those of production, and with users, so that calls need headers.
+// Goal: an application's own connection does all that the library's does. Method: one member with its own
+// broker, whose permissions are those of production, and with users, so that calls need headers.
 describe("a member with users", () => {
   let members: MemberCluster;
   let servers: string;

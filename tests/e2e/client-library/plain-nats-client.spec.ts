@@ -141,7 +141,11 @@ describe("a plain NATS client", () => {
   const base64 = (text: string): string => Buffer.from(text).toString("base64");
   const valueOf = ({ value = "" }: KeyValue): number => Buffer.from(value, "base64").length;
 
-  /** Puts values of `bytes` bytes together. @returns The range that has them. */
+  /**
+   * Puts values of `bytes` bytes together.
+   *
+   * @returns The range that has them.
+   */
   async function fill(prefix: string, bytes: number): Promise<{ key: string; range_end: string }> {
     for (let at = 0, left = bytes; left > 0; at += 1, left -= PIECE_BYTES) {
       const value = Buffer.alloc(Math.min(left, PIECE_BYTES), "x").toString("base64");

@@ -42,7 +42,8 @@ describe("locks, elections, transactions and histories on a cluster of real proc
     await eventually(`${more} more to be counted`, { withinMs }, async () => (await countNow()) >= target);
   }
 
-  // Only the lock's guard keeps two clients from reading the same count. A lost update shows as a repeated count.
+  // Only the lock's guard keeps two clients from reading the same count. A lost update shows as a repeated
+  // count.
   it("lose no update under the fencing token, whichever process is killed", async () => {
     const { revision } = await client.put("count/start", "");
     const clients = await Promise.all(Array.from({ length: 5 }, connect));
@@ -76,8 +77,8 @@ describe("locks, elections, transactions and histories on a cluster of real proc
     await Promise.all(clients.map((each) => each.close()));
   }, 240_000);
 
-  // Many writes are under way when a process is killed, and some of them take effect without a response. Repeated blindly, they
-  // would count twice.
+  // Many writes are under way when a process is killed, and some of them take effect without a response.
+  // Repeated blindly, they would count twice.
   it("count exactly in transactions while a gateway and the broker are killed", async () => {
     const clients = await Promise.all(Array.from({ length: 4 }, connect));
     const counts = new Map(Array.from({ length: 200 }, (_, at) => [`exact/${at}`, 0]));
@@ -185,8 +186,8 @@ describe("locks, elections, transactions and histories on a cluster of real proc
       expect(exitCode).toBe(0);
       expect(stdout.trim()).toMatch(/^shared\/[0-9a-f]{1,16}$/);
 
-      // Now the other way round. Without a command etcdctl holds the lock until it is killed, and its lease ends 10 s
-      // later.
+      // Now the other way round. Without a command etcdctl holds the lock until it is killed, and its lease
+      // ends 10 s later.
       const holder = spawn("etcdctl", [`--endpoints=${address}`, "lock", "shared"], {
         env: { ...process.env, ETCDCTL_API: "3" },
         stdio: "ignore",

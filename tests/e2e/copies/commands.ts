@@ -1,7 +1,11 @@
 import { quorateProgram } from "../../../services/quorate/src/program";
 import { run } from "../../harness/child-process";
 
-/** Runs a command of `quorate` in this process, because starting it costs ten times as much. @returns Its standard output. */
+/**
+ * Runs a command of `quorate` in this process, because starting it costs ten times as much.
+ *
+ * @returns Its standard output.
+ */
 export async function quorate(name: string, ...args: readonly string[]): Promise<string> {
   const printed: Buffer[] = [];
   jest.spyOn(process.stdout, "write").mockImplementation((chunk) => printed.push(Buffer.from(chunk)) > 0);

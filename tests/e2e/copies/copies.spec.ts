@@ -36,8 +36,9 @@ describe("the kinds of state", () => {
   });
 });
 
-// Goal: every copy keeps what the manual says. Method: one kind after the other is the only thing that changes, in Quorate and in etcd.
-// After each change the source is copied in every way, and all kinds are read from the copy.
+// Goal: every copy keeps what the manual says. Method: one kind after the other is the only thing that
+// changes, in Quorate and in etcd. After each change the source is copied in every way, and all kinds are
+// read from the copy.
 whereEtcdIsInstalled("every kind of state through every kind of copy", () => {
   let stage: Stage;
   let source: QuorateSource;

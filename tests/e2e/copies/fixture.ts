@@ -47,7 +47,11 @@ export class Stage implements AsyncDisposable {
     return join(this.directory.path, name);
   }
 
-  /** Makes the change of a kind. @returns The contents afterwards. */
+  /**
+   * Makes the change of a kind.
+   *
+   * @returns The contents afterwards.
+   */
   async change(kind: Kind, server: Server): Promise<Contents> {
     const before = await contentsOf(server);
     await kind.change(server);

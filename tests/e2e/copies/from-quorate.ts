@@ -22,7 +22,10 @@ export interface Step extends Pick<Copy, "after" | "source"> {
 
 /** A learner misses every change, and the log is too short to bring it up to date. */
 const SHORT_LOG = ["--snapshot-catchup-entries", "1", "--max-learners", "2"];
-/** The leader keeps its log for a member that has answered within the last election timeout. This is two of them. */
+/**
+ * The leader keeps its log for a member that has answered within the last election timeout. This is two of
+ * them.
+ */
 const LOG_HOLD_MS = 2000;
 const WITHIN = { withinMs: 60_000, everyMs: 200 };
 
@@ -99,7 +102,10 @@ export class QuorateSource implements AsyncDisposable {
     await this.#restoreEarlierPoints();
   }
 
-  /** @param store The name of a directory. @returns What the command printed. */
+  /**
+   * @param store The name of a directory.
+   * @returns What the command printed.
+   */
   backUp(store: string, ...flags: readonly string[]): Promise<string> {
     const { natsUrl, cluster, brokerCredentials } = this.#broker;
     const broker = ["--nats-url", natsUrl, "--cluster", cluster, "--broker-credentials", brokerCredentials];
@@ -113,7 +119,11 @@ export class QuorateSource implements AsyncDisposable {
     await serverOf(this.members, "m1");
   }
 
-  /** Makes the learner the only member. @returns What it serves. */
+  /**
+   * Makes the learner the only member.
+   *
+   * @returns What it serves.
+   */
   async servedByLearner(): Promise<Contents> {
     const server = await serverOf(this.members, "m1");
     const leader = await idOf("m1", server);
@@ -143,7 +153,11 @@ export class QuorateSource implements AsyncDisposable {
     return { natsUrl, cluster: this.members.name, brokerCredentials: join(dataDir, "broker", "backup.nkey") };
   }
 
-  /** Starts the learner. @returns The leader's contents, without the kinds whose rows the learner doesn't have. */
+  /**
+   * Starts the learner.
+   *
+   * @returns The leader's contents, without the kinds whose rows the learner doesn't have.
+   */
   async #sentByLeader(server: Server, leader: bigint, learner: bigint): Promise<Contents> {
     const { members } = this;
     // These entries change nothing, and push the change out of the log.
@@ -227,7 +241,10 @@ async function idOf(name: string, server: Server): Promise<bigint> {
   return BigInt(members.find((member) => member.name === name)!.ID);
 }
 
-/** An imported lease has the TTL that was left at the export. This puts the granted one in its place, if it is exactly that. */
+/**
+ * An imported lease has the TTL that was left at the export. This puts the granted one in its place, if it is
+ * exactly that.
+ */
 function withGrantedTtls(contents: Contents, exported: string): Contents {
   let text = JSON.stringify(contents.get("leases with keys"));
   for (const [, id, granted, remaining] of exported.matchAll(

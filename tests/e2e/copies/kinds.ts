@@ -208,8 +208,8 @@ export const KINDS: readonly Kind[] = [
 ];
 
 /**
- * The two steps at which the costly ways are tried that copy the whole store: with authentication off and on. They have no earlier copy
- * to continue, so it doesn't matter to them what has changed.
+ * The two steps at which the costly ways are tried that copy the whole store: with authentication off and on.
+ * They have no earlier copy to continue, so it doesn't matter to them what has changed.
  */
 export function isMilestone({ name }: Kind): boolean {
   return name === "members" || name === KINDS.at(-1)!.name;

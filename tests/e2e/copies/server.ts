@@ -48,7 +48,10 @@ export class Server {
     this.#token = (json as { readonly token?: string }).token;
   }
 
-  /** @returns The response without its header. @throws The server refused. */
+  /**
+   * @returns The response without its header.
+   * @throws The server refused.
+   */
   async call<Result extends object = object>(path: string, body: object = {}): Promise<Result> {
     const { header: _, ...response } = await this.#post<{ readonly header?: unknown }>(path, body);
     return response as Result;
@@ -62,7 +65,11 @@ export class Server {
     await this.call("kv/deleterange", { key: base64(key) });
   }
 
-  /** The keys in `folder/`. @param revision 0: the newest. */
+  /**
+   * The keys in `folder/`.
+   *
+   * @param revision 0: the newest.
+   */
   async keysIn(directory: string, revision = 0): Promise<readonly JsonKeyValue[]> {
     const range = { key: base64(`${directory}/`), range_end: base64(`${directory}0`), revision };
     return (await this.call<{ readonly kvs?: JsonKeyValue[] }>("kv/range", range)).kvs ?? [];

@@ -50,8 +50,8 @@ const refused: readonly (readonly [what: string, hurt: Corruption, says: RegExp]
   ["its anchor, which is gone", corruptData.anchorRemoved, /"anchor\\?" is missing/],
 ];
 
-// Goal: corrupt files of a minority are found, never served and never spread, and the other members repair them.
-// Otherwise the member refuses to start. Method: real processes with corrupt files, during writes.
+// Goal: corrupt files of a minority are found, never served and never spread, and the other members repair
+// them. Otherwise the member refuses to start. Method: real processes with corrupt files, during writes.
 describe("a cluster of three with corrupt disks", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;
@@ -248,7 +248,8 @@ describe("a cluster of three with corrupt disks", () => {
   }
 });
 
-// No other member can replace the lost data. The member must refuse to start, and must keep everything that is left.
+// No other member can replace the lost data. The member must refuse to start, and must keep everything that
+// is left.
 describe("a member that is alone, with a corrupt disk", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;

@@ -36,7 +36,8 @@ describe("a member with corrupt data", () => {
 
   it("is fenced by its scrub after corruption to its state, and repaired by one command", async () => {
     const { cluster } = bench;
-    const value = randomBytes(64 * 1024); // random bytes can't be compressed, so the table contains them as they are
+    // Random bytes can't be compressed, so the table contains them as they are.
+    const value = randomBytes(64 * 1024);
     await bench.client.put({ key: Buffer.from("damaged"), value });
     const victim = await bench.someFollower();
     await bench.restartedTwice(victim); // the second start moves everything into tables
@@ -51,7 +52,8 @@ describe("a member with corrupt data", () => {
 
   it("reports corruption that its scrub finds during the start", async () => {
     const { cluster } = bench;
-    // With this much data a pass begins early, and finds the corruption before the member has asked all brokers.
+    // With this much data a pass begins early, and finds the corruption before the member has asked all
+    // brokers.
     const values = Array.from({ length: 300 }, () => randomBytes(64 * 1024));
     for (const [n, value] of values.entries())
       await bench.client.put({ key: Buffer.from(`early-${n}`), value });
@@ -178,8 +180,8 @@ class CorruptionBench implements AsyncDisposable {
   }
 
   /**
-   * Checks that the member has ended and stays down, that it gives the reason, and that an alarm names it while the
-   * others serve.
+   * Checks that the member has ended and stays down, that it gives the reason, and that an alarm names it
+   * while the others serve.
    */
   async fencedAndAlarmed(name: string, why: RegExp): Promise<void> {
     const { memberId } = this.cluster.process(name);

@@ -8,7 +8,8 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 const WAIT = { withinMs: 60_000, everyMs: 200 };
 const key = Buffer.from("kept");
 
-// Goal: with services apart, all that knew a healed raft-node by its id find it again. Method: `quorate dev` with two gateways.
+// Goal: with services apart, all that knew a healed raft-node by its id find it again. Method: `quorate dev`
+// with two gateways.
 it("a member of `quorate dev` whose directory is deleted comes back, and its gateway follows it", async () => {
   await using cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
   const client = new EtcdClient({ address: cluster.address("gateway1") });

@@ -10,7 +10,8 @@ import { corruptData } from "./disk-corruption";
 const WITHIN_MS = 60_000;
 const key = Buffer.from("kept");
 
-// Goal: with --auto-heal, corrupt data need neither a person nor a supervisor. Method: real members, started once each.
+// Goal: with --auto-heal, corrupt data need neither a person nor a supervisor. Method: real members, started
+// once each.
 describe("three members with --auto-heal", () => {
   let cluster: MemberCluster;
 
@@ -62,7 +63,11 @@ describe("three members with --auto-heal", () => {
     expect(cluster.logOf("m2") + cluster.logOf("m3")).not.toContain("authentication error");
   }, 90_000);
 
-  /** Waits until the member has the data and is one of three voters, without alarms. @returns Its id. */
+  /**
+   * Waits until the member has the data and is one of three voters, without alarms.
+   *
+   * @returns Its id.
+   */
   function healed(name: string): Promise<string> {
     return eventually(`${name} to be healed`, { withinMs: WITHIN_MS }, () =>
       through(name, async (client) => {

@@ -40,8 +40,8 @@ async function contentsOf(client: EtcdClient, address: string, upTo: number) {
 }
 
 /**
- * All events after the oldest revision that is left. Older etcds lose the deletes of that revision itself; newer ones and
- * Quorate keep them.
+ * All events after the oldest revision that is left. Older etcds lose the deletes of that revision itself;
+ * newer ones and Quorate keep them.
  */
 async function eventsOf(address: string, upTo: number): Promise<string[]> {
   const watch = new EtcdWatch(address);
@@ -107,8 +107,9 @@ async function digestOf(directory: string): Promise<string> {
   return hash.digest("hex");
 }
 
-// Goal: nothing that etcd has acknowledged is missing, and clients notice only a pause. Method: a real etcd runs under load with the
-// command lines of the members. Copies of its directories show afterwards what etcd itself would have. The tests build on each other.
+// Goal: nothing that etcd has acknowledged is missing, and clients notice only a pause. Method: a real etcd
+// runs under load with the command lines of the members. Copies of its directories show afterwards what etcd
+// itself would have. The tests build on each other.
 whereEtcdIsInstalled("a cluster that etcd has left", () => {
   let members: MemberCluster;
   let etcd: EtcdMembers;
@@ -322,7 +323,8 @@ whereEtcdIsInstalled("a folder of a single etcd", () => {
   }, 120_000);
 });
 
-// Goal: prepared data give what etcd has at its end, whatever has happened since, or else they are not used. The tests build on each other.
+// Goal: prepared data give what etcd has at its end, whatever has happened since, or else they are not used.
+// The tests build on each other.
 whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
   let members: MemberCluster;
   let etcd: EtcdMembers;
@@ -354,7 +356,11 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     await etcd.end("m1", "SIGKILL");
   }
 
-  /** Starts a member on a copy of the stopped etcd's directory. @returns Its log. */
+  /**
+   * Starts a member on a copy of the stopped etcd's directory.
+   *
+   * @returns Its log.
+   */
   async function servesAllAfter(change: (dataDir: string) => Promise<unknown>): Promise<string> {
     const dataDir = `${directory()}.copy`;
     await succeed("cp", ["-a", directory(), dataDir]);
@@ -551,7 +557,8 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     await succeed("cp", ["-a", prepared(), `${directory()}.old`]);
     await prepareUpTo("stays");
     await client.deleteRange(range("old/2/"));
-    // These fill a file of the log, and change nothing. Then etcd writes a snapshot, and needs that file no more.
+    // These fill a file of the log, and change nothing. Then etcd writes a snapshot, and needs that file no
+    // more.
     const large = { requestPut: { key: Buffer.from("never"), value: Buffer.alloc(1e6) } };
     for (let at = 0; at < 66; at += 1) await client.txn({ failure: [large] });
     await Promise.all(Array.from({ length: 250 }, () => client.put({ key: Buffer.from("small") })));
@@ -566,7 +573,9 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
   }, 120_000);
 });
 
-/** Kubernetes' default is 10. Other tests run beside this one, so the benchmark has the time of the outage. */
+/**
+ * Kubernetes' default is 10. Other tests run beside this one, so the benchmark has the time of the outage.
+ */
 const RENEW_SECONDS = Number(process.env["TAKEOVER_RENEW_SECONDS"] ?? 40);
 const missing = missingPrograms();
 if (missing.length > 0) console.warn(`Skipped: ${missing.join(", ")} not installed.`);

@@ -27,7 +27,10 @@ function etcdctl(members: MemberCluster, name: string, ...args: string[]): Promi
   });
 }
 
-/** Tells the listed members by their peer URLs, because a new member may serve before it has published its name. */
+/**
+ * Tells the listed members by their peer URLs, because a new member may serve before it has published its
+ * name.
+ */
 async function namesAt(members: MemberCluster, name: string): Promise<string[]> {
   const rows = (await etcdctl(members, name, "member", "list")).trim().split("\n");
   return rows
@@ -44,7 +47,8 @@ function says(members: MemberCluster, name: string, text: string): Promise<unkno
 /** Adds a member at m1, and starts it with the printed variables in place of all flags about the cluster. */
 async function add(members: MemberCluster, name: string, ...more: string[]): Promise<void> {
   const { peerUrl, flags } = members.planOf(name);
-  // A call that waits for the start of m1 may take effect just as it times out. A lone member then has no majority for a second call.
+  // A call that waits for the start of m1 may take effect just as it times out. A lone member then has no
+  // majority for a second call.
   await etcdctl(members, "m1", "get", "any");
   const printed = await etcdctl(members, "m1", "member", "add", name, "--peer-urls", peerUrl);
   const variables = [...printed.matchAll(/^(ETCD_\w+)="(.*)"$/gm)].map(
@@ -57,7 +61,8 @@ async function add(members: MemberCluster, name: string, ...more: string[]): Pro
   members.start(name);
 }
 
-// Goal: the steps in etcd's manual work as they are written. Method: real etcdctl, and real etcd for the directories.
+// Goal: the steps in etcd's manual work as they are written. Method: real etcdctl, and real etcd for the
+// directories.
 whereEtcdIsInstalled("etcd's runbooks", () => {
   it("recover from a lost majority with the same token, and add members without one", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });

@@ -10,7 +10,8 @@ import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
-// Goal: the runbook of Kubernetes works in the image. Method: links to the program, as the image has them, and a member with TLS.
+// Goal: the runbook of Kubernetes works in the image. Method: links to the program, as the image has them,
+// and a member with TLS.
 
 const WITHIN_MS = 60_000;
 

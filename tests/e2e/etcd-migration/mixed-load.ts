@@ -18,7 +18,10 @@ const PAUSE_AFTER_FAILURE_MS = 20;
 /** Revisions that a compaction keeps. */
 const KEPT_REVISIONS = 300;
 
-/** Writers that put, delete, run transactions, use leases and compact, one call at a time each, until they are stopped. */
+/**
+ * Writers that put, delete, run transactions, use leases and compact, one call at a time each, until they are
+ * stopped.
+ */
 export class MixedLoad {
   readonly puts: MixedPut[] = [];
   /** The TTL of each acknowledged lease that nobody has tried to revoke, by its id. */

@@ -13,8 +13,8 @@ const KEYS = 20;
 /** Exit code for a data directory that a member can't use. */
 const DATA_DIRECTORY = 73;
 
-// Goal: whoever ends while the members take the data of etcd over, there is one history with every key. The steps are in
-// docs/internals/data-of-etcd.md.
+// Goal: whoever ends while the members take the data of etcd over, there is one history with every key. The
+// steps are in docs/internals/data-of-etcd.md.
 whereEtcdIsInstalled("members that end during a takeover", () => {
   it("go on with the same source, and never come back without their data", async () => {
     await using members = await MemberCluster.plan({ members: 3 });
@@ -152,7 +152,8 @@ whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", (
     members.startInitialMembers();
     await put("m1", "good");
     await etcdctl("snapshot", "save", saved);
-    // The first round finds directories that Quorate began, and the second finds directories that it took over.
+    // The first round finds directories that Quorate began, and the second finds directories that it took
+    // over.
     for (const _round of [1, 2]) {
       await put("m1", "spoiled");
       await Promise.all(initialMembers.map(restore));

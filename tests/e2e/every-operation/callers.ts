@@ -49,7 +49,10 @@ export interface Request {
 /** Calls any operation over one protocol. */
 export interface Caller {
   serves(name: OperationName): boolean;
-  /** @returns The last response. @throws {Error} The call has failed. */
+  /**
+   * @returns The last response.
+   * @throws {Error} The call has failed.
+   */
   call(target: Target, request: Request): Promise<CallResponse>;
 }
 

@@ -42,7 +42,10 @@ function asElected({ responses }: Scenario): Call {
   return { body: { leader: responses["v3electionpb.Election/Campaign"]!.leader }, details: { name: "n" } };
 }
 
-/** One call of each operation, in the order in which they are made. A function first brings the cluster into the state that its call needs. */
+/**
+ * One call of each operation, in the order in which they are made. A function first brings the cluster into
+ * the state that its call needs.
+ */
 export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) => Call | Promise<Call>)>> = {
   "etcdserverpb.Lease/LeaseGrant": { body: { ID, TTL: 600 }, lease, details: { ttlSeconds: "600" } },
   "etcdserverpb.Lease/LeaseKeepAlive": { body: { ID }, lease },

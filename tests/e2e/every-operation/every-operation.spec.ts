@@ -1,6 +1,6 @@
-// Goal: every operation works while all features that see its calls are on, and the audit log tells the truth about it. Method: one successful
-// call of each row of the table of operations, over each protocol that serves it. A trace id leads from a call to its entry. The tests
-// of a protocol build on each other.
+// Goal: every operation works while all features that see its calls are on, and the audit log tells the truth
+// about it. Method: one successful call of each row of the table of operations, over each protocol that
+// serves it. A trace id leads from a call to its entry. The tests of a protocol build on each other.
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -13,8 +13,9 @@ const KEY = btoa("secret");
 const RANGE = JSON.stringify({ key: KEY });
 const putOf = (value: string): string => JSON.stringify({ key: KEY, value: btoa(value) });
 
-// Goal: a page of another site can neither read nor write keys. Method: a real browser shows empty pages of two local servers, of which
-// `--cors` names one. For DNS rebinding, the browser is told that a foreign name has the member's address.
+// Goal: a page of another site can neither read nor write keys. Method: a real browser shows empty pages of
+// two local servers, of which `--cors` names one. For DNS rebinding, the browser is told that a foreign name
+// has the member's address.
 describeWith(["chromium"], "a web page in the browser of somebody who can reach a member", () => {
   const owned = new AsyncDisposableStack();
   const scene = owned.use(new Scene());

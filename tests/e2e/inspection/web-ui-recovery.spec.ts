@@ -17,7 +17,8 @@ jest.setTimeout(180_000);
 
 const IS_CURRENT = /^(?!.*(?:Out of date|Can't))/;
 
-// Method: the browser uses gateway1 and is never reloaded, the test writes through gateway2, and each test mends what it has broken.
+// Method: the browser uses gateway1 and is never reloaded, the test writes through gateway2, and each test
+// mends what it has broken.
 describeWith(["chromium"], "the web UI of separate services that fail", () => {
   const owned = new AsyncDisposableStack();
   let cluster: QuorateCluster;

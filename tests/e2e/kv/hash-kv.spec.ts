@@ -5,8 +5,8 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 
 const outOfRange = 11;
 
-// Goal: operators can compare members by their hashes, although members compact at different times. Each gateway
-// answers for one member.
+// Goal: operators can compare members by their hashes, although members compact at different times. Each
+// gateway answers for one member.
 describe("the hashes of three members", () => {
   let cluster: QuorateCluster;
   let clients: EtcdClient[];

@@ -43,7 +43,10 @@ describe("a cluster in which nobody compacts", () => {
       .split("\n")
       .filter((line) => pattern.test(line));
 
-  /** Rewrites one key with bursts that are larger than the quota, until `bytes` are written. Others write meanwhile. */
+  /**
+   * Rewrites one key with bursts that are larger than the quota, until `bytes` are written. Others write
+   * meanwhile.
+   */
   async function rewrite(bytes: number): Promise<void> {
     let written = 0;
     const refusals: CallError[] = [];
@@ -84,7 +87,8 @@ describe("a cluster in which nobody compacts", () => {
     const failure = await eventually("the store to be full", { withinMs: 40_000 }, async () => {
       for (; ; count += 1) {
         const refusal = await failureOf(other.put({ key: Buffer.from(`/live/${count}`), value: VALUE }));
-        // Refusals because of history pass, once the history of the test before is old enough to be compacted.
+        // Refusals because of history pass, once the history of the test before is old enough to be
+        // compacted.
         if (refusal !== undefined) return !refusal.text.includes("Try again in") && refusal;
       }
     });

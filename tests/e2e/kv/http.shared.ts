@@ -21,7 +21,8 @@ describe("the HTTP API of a cluster", () => {
     http = new HttpCaller(cluster.address());
   }, 60_000);
 
-  // The requests that Patroni (patroni/dcs/etcd3.py) sends to take and keep its leader key, without leases and watches.
+  // The requests that Patroni (patroni/dcs/etcd3.py) sends to take and keep its leader key, without leases
+  // and watches.
   describe("with the requests of Patroni", () => {
     const leaderKey = base64("/service/demo/leader");
     const configKey = base64("/service/demo/config");

@@ -26,9 +26,9 @@ const names = PREFIXES.map((prefix, kind) =>
   Array.from({ length: OBJECTS[kind] ?? 0 }, (_, at) => `${prefix}namespace-${at % 40}/object-${at}`),
 );
 
-// Goal: the store keeps the guarantees that API servers need during many writes. Method: two API servers on two
-// gateways have 5,000 objects and 50 writers that rely on caches. Lists, consistent reads and compactions run
-// meanwhile. At the end the streams of both servers, all lists and all acknowledged writes must agree.
+// Goal: the store keeps the guarantees that API servers need during many writes. Method: two API servers on
+// two gateways have 5,000 objects and 50 writers that rely on caches. Lists, consistent reads and compactions
+// run meanwhile. At the end the streams of both servers, all lists and all acknowledged writes must agree.
 describe("a cluster under two Kubernetes API servers", () => {
   let cluster: QuorateCluster;
   const clients: EtcdClient[] = [];

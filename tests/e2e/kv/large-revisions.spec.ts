@@ -16,9 +16,9 @@ interface Told {
   responses: number;
 }
 
-// Goal: watchers and subscribers of event subjects get every change once and in order, even if one revision has a huge
-// number of changes. Method: one call deletes all keys under a prefix, far more than a message between processes can
-// hold.
+// Goal: watchers and subscribers of event subjects get every change once and in order, even if one revision
+// has a huge number of changes. Method: one call deletes all keys under a prefix, far more than a message
+// between processes can hold.
 describe("a revision that is larger than any message", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;

@@ -12,8 +12,9 @@ const HASH = b("$2b$04$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy");
 const LEADER = { key: b("z/7"), lease: 7 };
 
 /**
- * A request, and what its response must say. `shown` names messages and their fields, without which the response would be another. In a request,
- * `$name` stands for what an earlier response had in the group of that name.
+ * A request, and what its response must say. `shown` names messages and their fields, without which the
+ * response would be another. In a request, `$name` stands for what an earlier response had in the group of
+ * that name.
  */
 type Step = readonly [shown: string, path: string, request: object, answer: RegExp];
 

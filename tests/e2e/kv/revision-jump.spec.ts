@@ -1,5 +1,6 @@
-// Goal: no revision stands for two changes, whichever way a cluster goes on from older data, and nobody restores the database that a
-// takeover has left behind. Method: real members, and etcd's own programs beside ours.
+// Goal: no revision stands for two changes, whichever way a cluster goes on from older data, and nobody
+// restores the database that a takeover has left behind. Method: real members, and etcd's own programs beside
+// ours.
 import { cpSync, existsSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 

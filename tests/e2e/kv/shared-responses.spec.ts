@@ -7,7 +7,8 @@ const VALUE_BYTES = 400_000;
 const ROUNDS = 15;
 
 describe("concurrent reads of large values", () => {
-  // Within a whole member, the responses to several clients come in the same memory, which is used again later.
+  // Within a whole member, the responses to several clients come in the same memory, which is used again
+  // later.
   it("give each client its own bytes", async () => {
     await using cluster = await MemberCluster.plan({ members: 1 });
     cluster.startInitialMembers();

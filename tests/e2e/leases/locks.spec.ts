@@ -11,7 +11,8 @@ import { QuorateCluster } from "../../harness/quorate-cluster";
 const recoveryMaxMs = 30_000;
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-// Goal: a waiting client gets the lock whichever process is killed, and a disconnected client leaves the queue.
+// Goal: a waiting client gets the lock whichever process is killed, and a disconnected client leaves the
+// queue.
 describe("locks and elections on a cluster of real processes", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;

@@ -19,8 +19,8 @@ function blockOf(language: string, text = page): string {
   return new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, "ms").exec(text)![1]!;
 }
 
-// Goal: the page works as it stands, on brokers with accounts and TLS. Method: its machines are ports and directories of this one. The
-// tests build on each other.
+// Goal: the page works as it stands, on brokers with accounts and TLS. Method: its machines are ports and
+// directories of this one. The tests build on each other.
 describe("docs/tasks/production.md", () => {
   const stack = new AsyncDisposableStack();
   let root: string;

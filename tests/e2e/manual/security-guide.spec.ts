@@ -35,7 +35,9 @@ function blocksOf(language: string): string[] {
     const ports = await freePorts(MEMBERS.length * PORTS.length);
     const portOf = (member: number, port: string): number =>
       ports[(member - 1) * PORTS.length + PORTS.indexOf(port)]!;
-    /** The page's machines are ports and directories of this one. Its settings are those of the first member. */
+    /**
+     * The page's machines are ports and directories of this one. Its settings are those of the first member.
+     */
     const here = (text: string, member = 1): string =>
       text
         .replace(/10\.0\.0\.(\d):(\d+)/g, (_, at: string, port: string) => {

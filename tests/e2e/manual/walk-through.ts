@@ -31,14 +31,21 @@ export function stepsOf(page: string): Step[] {
   return steps;
 }
 
-/** The text below the heading `## title`, up to the next one of that level. @throws {Error} The page has no such heading. */
+/**
+ * The text below the heading `## title`, up to the next one of that level.
+ *
+ * @throws {Error} The page has no such heading.
+ */
 export function sectionOf(page: string, title: string): string {
   const [, section] = `\n${page}`.split(`\n## ${title}\n`);
   if (section === undefined) throw new Error(`No section "${title}"`);
   return section.split("\n## ")[0]!;
 }
 
-/** The lines of `expected` that `output` lacks: all must be there, in this order; `…` stands for anything in a line. */
+/**
+ * The lines of `expected` that `output` lacks: all must be there, in this order; `…` stands for anything in a
+ * line.
+ */
 export function missingLines(expected: string, output: string): string[] {
   const left = expected.split("\n").filter((line) => line.trim() !== "");
   for (const line of output.split("\n")) if (left[0] !== undefined && matches(left[0], line)) left.shift();
@@ -72,8 +79,8 @@ export class StepError extends Error {
 }
 
 /**
- * One bash for a whole page, so that later blocks see the variables, functions and background jobs of earlier ones. It stops at
- * the first command that fails. Disposing of it ends whatever it has left running.
+ * One bash for a whole page, so that later blocks see the variables, functions and background jobs of earlier
+ * ones. It stops at the first command that fails. Disposing of it ends whatever it has left running.
  */
 export class WalkThroughShell implements AsyncDisposable {
   readonly #options: ShellOptions;
@@ -95,7 +102,10 @@ export class WalkThroughShell implements AsyncDisposable {
     this.#bash.stdin!.write("exec 2>&1\n");
   }
 
-  /** @returns What the commands printed. @throws {StepError} one of them failed, or did not end in time. */
+  /**
+   * @returns What the commands printed.
+   * @throws {StepError} one of them failed, or did not end in time.
+   */
   async run(step: Step, withinMs: number): Promise<string> {
     this.#steps += 1;
     const file = join(this.#options.scratch, `step-${this.#steps}.sh`);

@@ -12,7 +12,10 @@ import { missingLines, sectionOf, stepsOf, WalkThroughShell, type Step } from ".
 import { WriteLoad } from "../support/write-load";
 
 const manual = join(repositoryRoot, "docs");
-/** A step may wait for elections, snapshots and processes that start, on a machine that is busy with other things. */
+/**
+ * A step may wait for elections, snapshots and processes that start, on a machine that is busy with other
+ * things.
+ */
 const STEP_MS = 120_000;
 const WALK_MS = 300_000;
 /** Acknowledged before a step, so that it is carried out among writes. */
@@ -113,8 +116,8 @@ const walkThroughs: readonly WalkThrough[] = [
   },
 ];
 
-// Goal: what the manual for operators says is true, to the letter. Method: all commands of its sections are run in one shell, as a
-// reader would practise them, on real processes and while clients write.
+// Goal: what the manual for operators says is true, to the letter. Method: all commands of its sections are
+// run in one shell, as a reader would practise them, on real processes and while clients write.
 describe("the operator's manual", () => {
   const possible = walkThroughs.filter(({ sections, needs = [] }) => {
     const missing = ["etcdctl", ...needs].filter((program) => findProgram(program) === undefined);
@@ -212,8 +215,8 @@ function functionsOf(section: Section): Step {
 }
 
 /**
- * The first digit of the ports of all machines. They are below those that other tests choose, which could otherwise take the port of
- * a machine before it is started.
+ * The first digit of the ports of all machines. They are below those that other tests choose, which could
+ * otherwise take the port of a machine before it is started.
  */
 async function freePracticePorts(): Promise<string> {
   for (const first of ["7", "5", "6", "9", "8"]) if (await isFree(Number(`${first}179`))) return first;

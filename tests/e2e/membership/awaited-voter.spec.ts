@@ -44,7 +44,11 @@ async function quorate(cluster: MemberCluster, ...words: readonly string[]): Pro
   return `${stdout}${stderr}`.replace(/[\s│]+/g, " ");
 }
 
-/** Waits until m1 says in its log that the voter costs the majority. @returns The line. */
+/**
+ * Waits until m1 says in its log that the voter costs the majority.
+ *
+ * @returns The line.
+ */
 function loggedAdvice(cluster: MemberCluster, id: string): Promise<string> {
   return eventually("m1 to tell the way out", WAIT, () =>
     cluster
@@ -54,7 +58,8 @@ function loggedAdvice(cluster: MemberCluster, id: string): Promise<string> {
   );
 }
 
-// Goal: a voter starts although the cluster has no majority without it. If it never comes, the operator is told the way out.
+// Goal: a voter starts although the cluster has no majority without it. If it never comes, the operator is
+// told the way out.
 describe("a voter that a majority needs", () => {
   it.concurrent(
     "starts as an initial member that was left out, while another initial member is down",

@@ -7,8 +7,8 @@ const WITHIN_MS = 60_000;
 /** Exit code of a member that needs an operator. */
 const DATA_DIRECTORY = 73;
 
-// Goal: no operation on initial members replaces or abandons the last copy of the data by accident. Method: two of three
-// initial members lose their disks. The tests build on each other.
+// Goal: no operation on initial members replaces or abandons the last copy of the data by accident. Method:
+// two of three initial members lose their disks. The tests build on each other.
 describe("initial members that lost their disks", () => {
   let members: MemberCluster;
 
@@ -27,7 +27,9 @@ describe("initial members that lost their disks", () => {
 
   afterAll(() => members?.[Symbol.asyncDispose](), 30_000);
 
-  /** Each attempt has a new connection, because a refused client waits longer each time before it tries again. */
+  /**
+   * Each attempt has a new connection, because a refused client waits longer each time before it tries again.
+   */
   function withClient<T>(name: string, call: (client: EtcdClient) => Promise<T>): Promise<T> {
     return eventually(`${name} to answer`, { withinMs: WITHIN_MS, everyMs: 200 }, async () => {
       const client = new EtcdClient({ address: members.planOf(name).address });

@@ -15,8 +15,9 @@ const UNANSWERED = 69;
 const NOT_ADMITTED = 73;
 const REFUSED = 76;
 
-// Goal: a member needs only the address of another one and a certificate, and is told what else it lacks. Method: a cluster of one,
-// with users and with certificates for members, grows. The tests build on each other.
+// Goal: a member needs only the address of another one and a certificate, and is told what else it lacks.
+// Method: a cluster of one, with users and with certificates for members, grows. The tests build on each
+// other.
 describe("a member with --join", () => {
   let directory: TemporaryDirectory;
   let cluster: MemberCluster;

@@ -9,8 +9,8 @@ import { retryableChange } from "../../harness/membership-change";
 const WITHIN_MS = 30_000;
 
 // Goal: a new member can join even if the log no longer has the entries about members, because a snapshot has
-// everything. Method: a cluster that keeps almost nothing of its log, with constant writes. The tests build on each
-// other.
+// everything. Method: a cluster that keeps almost nothing of its log, with constant writes. The tests build
+// on each other.
 describe("a member that joins a cluster whose log is compacted", () => {
   let scene: LoadedCluster;
   let cluster: QuorateCluster;

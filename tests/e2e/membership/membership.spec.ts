@@ -24,8 +24,8 @@ import { temporaryDirectory, type TemporaryDirectory } from "../../harness/tempo
 const JOINER = 0xd4n as MemberId;
 const REMOVED = 77;
 
-// Goal: members join and leave and the leadership moves while the processes run. Method: the tests send the gateway's
-// requests to the raft-nodes directly. They share one cluster and build on each other.
+// Goal: members join and leave and the leadership moves while the processes run. Method: the tests send the
+// gateway's requests to the raft-nodes directly. They share one cluster and build on each other.
 describe("the membership of a running cluster", () => {
   let cluster: QuorateCluster;
   let caller: NatsCaller;

@@ -10,9 +10,9 @@ import type { WriteLoad } from "../support/write-load";
 
 const WITHIN_MS = 20_000;
 
-// Goal: members come and go during writes without the loss of an acknowledged write, and the cluster takes writes
-// exactly while a majority runs. Method: `quorate dev add` and `remove`, as a user runs them, with kills in between.
-// The tests share one cluster and build on each other.
+// Goal: members come and go during writes without the loss of an acknowledged write, and the cluster takes
+// writes exactly while a majority runs. Method: `quorate dev add` and `remove`, as a user runs them, with
+// kills in between. The tests share one cluster and build on each other.
 describe("a cluster that grows and shrinks under load", () => {
   let scene: LoadedCluster;
   let cluster: QuorateCluster;

@@ -57,7 +57,8 @@ describe("services that meet a second cluster of their name", () => {
     natsUrl = broker.url;
     const [port] = await freePorts(1);
     const address = `127.0.0.1:${port}`;
-    // An initial member begins no cluster while it hears another one. So the empty cluster begins first, and comes back later.
+    // An initial member begins no cluster while it hears another one. So the empty cluster begins first, and
+    // comes back later.
     startNode("empty", "2");
     await eventually("the empty cluster", SOON, () => logOf("empty").includes('"role":"leader"'));
     await processes.get("empty")!.kill();
@@ -104,7 +105,8 @@ describe("services that meet a second cluster of their name", () => {
   }, 120_000);
 
   it("change to a successor without ending", async () => {
-    // Only `quorate recover` makes a successor, and it needs members. So the test says in the node's name that it is one.
+    // Only `quorate recover` makes a successor, and it needs members. So the test says in the node's name
+    // that it is one.
     const nats = cleanUp.adopt(await connect({ servers: natsUrl }), (opened) => opened.close());
     const lineage = { clusterId: 0xc2n, ancestors: [{ clusterId: 0xc1n, mark: ANY_MARK }] };
     const notice = encodeLeaderNotice({

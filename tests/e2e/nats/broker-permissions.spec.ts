@@ -28,9 +28,9 @@ const INSIDE = [
   ...[">", "*.>", "q.>", "q.c.>", "q.*.raft.>", "*.c.raft.*.*", "q.c.raft.*.*", "_INBOX.>", "$SYS.>"],
 ];
 
-// Goal: with the generated users and permissions everything works as without, and a client can neither read nor send
-// internal messages. Method: one cluster of real processes uses such a broker, whose log shows all denials. The tests
-// build on each other.
+// Goal: with the generated users and permissions everything works as without, and a client can neither read
+// nor send internal messages. Method: one cluster of real processes uses such a broker, whose log shows all
+// denials. The tests build on each other.
 describe("a cluster on a broker with permissions", () => {
   let cluster: GuardedCluster;
   let etcd: EtcdClient;
@@ -146,8 +146,8 @@ describe("a cluster on a broker with permissions", () => {
     ];
     expect(await client.denied(forged)).toEqual(forged.map(describeAttempt));
     const before = violations().length;
-    // The gateway has more permissions than a client, and members would trust a response from it on one of these
-    // subjects.
+    // The gateway has more permissions than a client, and members would trust a response from it on one of
+    // these subjects.
     for (const reply of [subjects.leader, subjects.raft(0xa1n, 0xa2n), subjects.watchOpen])
       await client.denied([{ operation: "publish", subject: subjects.api("kv", "range"), reply }]);
     await app.put("still", "served");

@@ -21,7 +21,10 @@ function quorate(...args: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], { timeoutMs: 60_000 });
 }
 
-/** Turns on users, and reads a secret as root with the library and with a plain client. Returns what a third client hears meanwhile. */
+/**
+ * Turns on users, and reads a secret as root with the library and with a plain client. Returns what a third
+ * client hears meanwhile.
+ */
 async function overheard(servers: string, cluster: string): Promise<readonly string[]> {
   const [listener, plain] = [await connect({ servers }), await connect({ servers })];
   await using _connections = {
@@ -139,7 +142,8 @@ describe("a client of the broker without a secret", () => {
     await expect(anybody.auth.addUser("u", "p")).rejects.toMatchObject(refusal);
     await expect(anybody.auth.changePassword("u", "p")).rejects.toMatchObject(refusal);
     await nats.flush();
-    // Each `connect` asks the broker whether the cluster is there. The last client may call, so it also probes for a gateway for a second.
+    // Each `connect` asks the broker whether the cluster is there. The last client may call, so it also
+    // probes for a gateway for a second.
     const empty = `quorate.c.kv.batch with 0 bytes and ${FRAGMENT_HEADER}`;
     expect(heard.slice(0, 5)).toEqual(Array(5).fill(empty));
     expect(new Set(heard.slice(5))).toEqual(new Set([`${empty},Quorate-Instance-Mask`]));

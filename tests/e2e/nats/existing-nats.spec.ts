@@ -16,7 +16,8 @@ import { temporaryDirectory } from "../../harness/temporary-directory";
 import { TestAuthority, writePair } from "../../harness/test-authority";
 import { sectionOf } from "../manual/walk-through";
 
-// Goal: the configurations of docs/tasks/existing-nats.md work, and the page tells the truth about renewals and lost responses.
+// Goal: the configurations of docs/tasks/existing-nats.md work, and the page tells the truth about renewals
+// and lost responses.
 
 const QUORATE = join(repositoryRoot, "services/quorate/bin/quorate");
 const WAIT = { withinMs: 90_000, everyMs: 250 };

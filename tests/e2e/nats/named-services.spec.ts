@@ -108,7 +108,8 @@ describe("services on the brokers of three members", () => {
       expect(await quorate("top")).toMatch(/^SERVICE .*\norders +\d[^]*^mailer ü +\d[^]*^orders +4$/m);
       return true;
     });
-    // The overview has the notes at all members. Metrics lack that of a fan-out which hasn't yet returned to the leader.
+    // The overview has the notes at all members. Metrics lack that of a fan-out which hasn't yet returned to
+    // the leader.
     const metrics = await eventually("the notes of all fan-outs at the leader", WITHIN, async () => {
       const texts = await Promise.all(members.initialMembers.map(metricsOf));
       return texts.every((text) => text.includes("quorate_nats_watchers 7\n")) && texts;

@@ -130,7 +130,8 @@ describe("a member with --nats-clients and a memory limit", () => {
       const puts = 100;
       await Promise.all(Array.from({ length: 30 }, subscriber));
       await using reader = await login(secretOf("kept"));
-      // The publisher may start only now, and then also sends the event of the put that waited for the member.
+      // The publisher may start only now, and then also sends the event of the put that waited for the
+      // member.
       const events = reader.connection.subscribe(`quorate.${cluster.name}.event.put.routes.>`, {
         callback: () => undefined,
       });

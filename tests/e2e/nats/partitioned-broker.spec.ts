@@ -7,7 +7,8 @@ import { TcpLink } from "../../harness/tcp-link";
 const HOST = "127.0.0.2";
 const SOON = { withinMs: 30_000, everyMs: 200 };
 
-// Goal: a member whose broker is cut off from the others counts as cut off, although its direct connections still work.
+// Goal: a member whose broker is cut off from the others counts as cut off, although its direct connections
+// still work.
 describe("a member whose broker is cut off", () => {
   const cleanUp = new AsyncDisposableStack();
   const links = new Map<number, TcpLink>();

@@ -1,4 +1,5 @@
-// An application with OpenTelemetry's own SDK calls a member that samples every request without a context. The tests build on each other.
+// An application with OpenTelemetry's own SDK calls a member that samples every request without a context.
+// The tests build on each other.
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { context, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";

@@ -24,7 +24,8 @@ function untilPage(pages: HttpCaller, path: string, text: RegExp): Promise<boole
   );
 }
 
-// Goal: no part fails in silence. Method: real processes, of which one part at a time is stopped, starved or killed.
+// Goal: no part fails in silence. Method: real processes, of which one part at a time is stopped, starved or
+// killed.
 describe("each part is watched", () => {
   it.concurrent(
     "a member outlives more connections than it has files, replaces its hung broker meanwhile, and tells of a hung disk",

@@ -8,7 +8,8 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 const WAIT = { withinMs: 60_000, everyMs: 200 };
 const STEP_MS = 120_000;
 
-// Goal: doctor and etcd's probe tell what can vote now. Method: one of three real members goes astray. The tests build on each other.
+// Goal: doctor and etcd's probe tell what can vote now. Method: one of three real members goes astray. The
+// tests build on each other.
 describe("the health of a cluster", () => {
   let cluster: MemberCluster;
 

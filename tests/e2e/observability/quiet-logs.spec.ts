@@ -9,8 +9,8 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 
 jest.setTimeout(120_000);
 
-// Goal: a warning in a member's log means a problem. Method: a member that demands client certificates serves one healthy run, and is
-// stopped, so that its log is complete.
+// Goal: a warning in a member's log means a problem. Method: a member that demands client certificates serves
+// one healthy run, and is stopped, so that its log is complete.
 describe("a member logs no warning", () => {
   let cleanUp: AsyncDisposableStack;
   let members: MemberCluster;

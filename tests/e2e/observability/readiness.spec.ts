@@ -11,9 +11,9 @@ import { temporaryDirectory, type TemporaryDirectory } from "../../harness/tempo
 const WITHIN_MS = 40_000;
 const INITIAL_MEMBERS = "n1=a1,n2=a2,n3=a3";
 
-// Goal: probes report the true state of a process: without a broker, without a leader, in service, after the loss of
-// the broker, and at the end. Liveness never fails when a restart would not help. Method: the processes of an external
-// topology, each with its own address for probes.
+// Goal: probes report the true state of a process: without a broker, without a leader, in service, after the
+// loss of the broker, and at the end. Liveness never fails when a restart would not help. Method: the
+// processes of an external topology, each with its own address for probes.
 describe("the probes of real processes", () => {
   let directory: TemporaryDirectory;
   let broker: NatsServer | undefined;

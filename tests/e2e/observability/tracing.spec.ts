@@ -171,7 +171,8 @@ async function rangeStream(address: string, request: etcdserverpb.RangeRequest.$
 }
 
 /**
- * All spans of one trace that has a `root` and all of `others`. Processes export their spans separately, in batches.
+ * All spans of one trace that has a `root` and all of `others`. Processes export their spans separately, in
+ * batches.
  */
 function theTrace(collector: TraceCollector, root: string, ...others: string[]): Promise<ExportedSpan[]> {
   return eventually(`a trace of ${root} with ${others.join(", ")}`, { withinMs: 30_000 }, () => {

@@ -12,7 +12,8 @@ const PUTS = 10;
 const PROGRESS_MS = 50_000;
 const PUT = { key: Buffer.from("k"), value: Buffer.from("v") };
 
-// Goal: whatever one client sends, another one still gets answers. tests/performance/fairness.bench.ts measures how much slower they are.
+// Goal: whatever one client sends, another one still gets answers. tests/performance/fairness.bench.ts
+// measures how much slower they are.
 describe("a member that one client floods", () => {
   let members: MemberCluster;
   let other: EtcdClient;
@@ -29,7 +30,10 @@ describe("a member that one client floods", () => {
     await members?.[Symbol.asyncDispose]();
   });
 
-  /** Returns how often the limits were reached that a silent client can reach. Which one it is depends on the speed of the machine. */
+  /**
+   * Returns how often the limits were reached that a silent client can reach. Which one it is depends on the
+   * speed of the machine.
+   */
   async function silentClientsCounted(): Promise<number> {
     const { text } = await new HttpCaller(members.planOf("m1").address).get("/metrics");
     const limits = /^quorate_gateway_limits_reached_total{limit="(?:.*connections|first-bytes)"} (\d+)$/gm;

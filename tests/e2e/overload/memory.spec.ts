@@ -16,8 +16,9 @@ const LIMIT_MIB = 384;
 const SAMPLE_MS = 250;
 const WITHIN_MS = 120_000;
 
-// Goal: a member and its broker stay within --memory-limit, and serve every call. Method: one member with TLS and users gets loads with
-// which a member without a limit takes more than twice as much. The kernel notes the peak.
+// Goal: a member and its broker stay within --memory-limit, and serve every call. Method: one member with TLS
+// and users gets loads with which a member without a limit takes more than twice as much. The kernel notes
+// the peak.
 describe("a member with a memory limit", () => {
   const authority = new TestAuthority("memory");
   let directory: TemporaryDirectory;
@@ -63,7 +64,8 @@ describe("a member with a memory limit", () => {
   it(
     "serves many callers with large puts and lists within it, and gives the memory back",
     async () => {
-      // The memory rises and falls during the load, and may be low just at its end. So the return counts from the median.
+      // The memory rises and falls during the load, and may be low just at its end. So the return counts from
+      // the median.
       const samples: number[] = [];
       const sampler = setInterval(() => samples.push(treeMemory(cluster.pidOf("m1")!).anonymous), SAMPLE_MS);
       try {
@@ -83,7 +85,8 @@ describe("a member with a memory limit", () => {
           })
         ).count.toString(),
       ).toBe("150");
-      // The member returns free pages for the last time a minute after it has become idle. The manual allows two minutes.
+      // The member returns free pages for the last time a minute after it has become idle. The manual allows
+      // two minutes.
       await eventually(
         "memory to be returned",
         { withinMs: WITHIN_MS },
@@ -115,7 +118,8 @@ describe("a member with a memory limit", () => {
       await small.writeLargeKeys();
       expect(await small.createElseGet()).toEqual(Array(250).fill(1_000_000));
       expect((await small.listLargeKeys()).kvs.length).toBe(120);
-      // On a busy machine the response may come too late. The read that follows waits until the transaction is applied.
+      // On a busy machine the response may come too late. The read that follows waits until the transaction
+      // is applied.
       await small.changeLease().catch((error: CallError) => expect(error.text).toContain("timed out"));
       const keys = { key: Buffer.from("costly/"), rangeEnd: Buffer.from("costly0"), keysOnly: true };
       const { kvs } = await eventually("the keys", { withinMs: WITHIN_MS }, () =>

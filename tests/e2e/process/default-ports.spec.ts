@@ -1,5 +1,6 @@
-// Goal: with etcd's usual flags, no socket of a member gives a stranger more than the client URL does. Method: the member runs at the real
-// default ports, in a network of its own. Another user asks each of its sockets for a key, in every protocol.
+// Goal: with etcd's usual flags, no socket of a member gives a stranger more than the client URL does.
+// Method: the member runs at the real default ports, in a network of its own. Another user asks each of its
+// sockets for a key, in every protocol.
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 

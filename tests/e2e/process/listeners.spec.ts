@@ -51,9 +51,10 @@ function defaults(local: Localize): Launch {
 }
 
 /**
- * Every socket of a member, with what it gives to a process without credentials. A socket without a known port is named by its process:
- * the member has one for direct connections, and the broker may have one for the member. Clients and peers have the same CA here, so
- * the member listens at the peer URL, and the broker has one more for the member's relay.
+ * Every socket of a member, with what it gives to a process without credentials. A socket without a known
+ * port is named by its process: the member has one for direct connections, and the broker may have one for
+ * the member. Clients and peers have the same CA here, so the member listens at the peer URL, and the broker
+ * has one more for the member's relay.
  */
 const CLOSED = ["client: ", "metrics: metrics", "peer: ", "other of the member: ", "other of the broker: "];
 const SETUPS: readonly (readonly [

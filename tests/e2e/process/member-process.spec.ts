@@ -22,8 +22,9 @@ interface Started {
   readonly output: CapturedOutput;
 }
 
-// Goal: a member behaves as etcd does for service managers, shells and its neighbours on the machine. Method: two members of different
-// clusters are started by the command, with etcd's flags alone, and are then used up by the tests.
+// Goal: a member behaves as etcd does for service managers, shells and its neighbours on the machine. Method:
+// two members of different clusters are started by the command, with etcd's flags alone, and are then used up
+// by the tests.
 describe("the process of a member", () => {
   let directory: TemporaryDirectory;
   let manager: ServiceManager | undefined;

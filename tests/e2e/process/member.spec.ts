@@ -29,8 +29,8 @@ interface Listed {
   readonly clientUrls: readonly string[];
 }
 
-// Goal: `quorate member` replaces a stacked etcd without changes for its users. Method: the tests share one cluster of processes
-// and build on each other.
+// Goal: `quorate member` replaces a stacked etcd without changes for its users. Method: the tests share one
+// cluster of processes and build on each other.
 describe("members that are a process each, with a broker of their own", () => {
   let members: MemberCluster;
   const clients = new Map<string, EtcdClient>();

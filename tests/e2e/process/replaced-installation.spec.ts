@@ -7,7 +7,8 @@ import { MemberCluster } from "../../harness/member-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 
-// Goal: an upgrade installs the new build while members run. Method: a member runs from a copy of the build, which is then deleted.
+// Goal: an upgrade installs the new build while members run. Method: a member runs from a copy of the build,
+// which is then deleted.
 describe("a member whose installed files are gone", () => {
   it("still checks passwords, searches its audit log, serves the page and has its reader", async () => {
     await using directory = await temporaryDirectory("installation");

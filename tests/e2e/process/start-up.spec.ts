@@ -31,7 +31,8 @@ const exitCode = {
   alreadyRunning: 75,
 } as const;
 
-// Mistakes of operators. The process must end with a message that names the mistake, and must not change the data.
+// Mistakes of operators. The process must end with a message that names the mistake, and must not change the
+// data.
 describe("a process that cannot start", () => {
   let cluster: QuorateCluster;
   let other: QuorateCluster;
@@ -246,7 +247,8 @@ onLinuxAsRoot("a member whose disk is full", () => {
       /.*"level":"(error|fatal)".*(ENOSPC|[Nn]o space|disk.{0,40}full).*/.exec(everyLog(cluster)),
     );
     await rm(ballast);
-    await cluster.control("start", "n1").catch(() => undefined); // the supervisor may have restarted it already
+    // The supervisor may have restarted it already.
+    await cluster.control("start", "n1").catch(() => undefined);
     await cluster.untilWritable(30_000);
     await load.stop();
 

@@ -12,7 +12,8 @@ function quorate(...words: readonly string[]): Promise<ProcessResult> {
   return run(nodeExecutable, [serviceMain("quorate"), ...words], { environment, timeoutMs: 50_000 });
 }
 
-// Goal: a misspelt variable is never ignored in silence. Method: each program starts with one, and ends for lack of a broker.
+// Goal: a misspelt variable is never ignored in silence. Method: each program starts with one, and ends for
+// lack of a broker.
 describe("a variable that sets no option gets a warning", () => {
   it.each<[string, (directory: string) => string[]]>([
     ["member", (directory) => [`--data-dir=${directory}/m`, ...["client", "peer"].map(anyPort)]],

@@ -73,7 +73,11 @@ describe("a queue on a cluster of real processes", () => {
     return cleanUp.adopt(worker, killAndWait);
   }
 
-  /** Raises NOSPACE. @returns A function that makes room again. */
+  /**
+   * Raises NOSPACE.
+   *
+   * @returns A function that makes room again.
+   */
   async function fillStore(): Promise<() => Promise<unknown>> {
     const fill = async (): Promise<never> => {
       for (let count = 0; ; count += 1) await client.put(`ballast/${count}`, "x".repeat(200_000));

@@ -12,8 +12,9 @@ jest.setTimeout(120_000);
 const WITHIN = { withinMs: 30_000, everyMs: 200 };
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-// Goal: quotas that root sets with the command hold at every member and over every protocol, and others go on. Method: the command speaks
-// gRPC to m1 or m2, HTTP goes to m2, and the client library uses NATS. The tests build on each other.
+// Goal: quotas that root sets with the command hold at every member and over every protocol, and others go
+// on. Method: the command speaks gRPC to m1 or m2, HTTP goes to m2, and the client library uses NATS. The
+// tests build on each other.
 describe("quotas in a cluster with users", () => {
   const owned = new AsyncDisposableStack();
   let cluster: MemberCluster;

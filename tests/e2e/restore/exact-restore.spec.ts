@@ -10,7 +10,8 @@ import { temporaryDirectory } from "../../harness/temporary-directory";
 
 jest.setTimeout(120_000);
 
-// Goal: a restore or a rehearsal that exits with 0 has the state that was asked for. Any other names commands that work as they are printed.
+// Goal: a restore or a rehearsal that exits with 0 has the state that was asked for. Any other names commands
+// that work as they are printed.
 describe("backups of a member whose users, quotas and key have changed", () => {
   const owned = new AsyncDisposableStack();
   let members: MemberCluster;

@@ -8,7 +8,10 @@ import { WriteLoad, type WriteLoadOptions } from "./write-load";
 
 const WRITERS_OF_LARGE_VALUES = 8;
 
-/** etcd's errors for a missing leader or majority (etcd: api/v3rpc/rpctypes/error.go). Their code is UNAVAILABLE. */
+/**
+ * etcd's errors for a missing leader or majority (etcd: api/v3rpc/rpctypes/error.go). Their code is
+ * UNAVAILABLE.
+ */
 export const WITHOUT_QUORUM = [
   "etcdserver: no leader",
   "etcdserver: leader changed",
@@ -55,7 +58,10 @@ export class LoadedCluster implements AsyncDisposable {
     return this.cluster.members.find((name) => name !== leader)!;
   }
 
-  /** Waits until all members have caught up, because the next fault hits another one, and compares their hashes. */
+  /**
+   * Waits until all members have caught up, because the next fault hits another one, and compares their
+   * hashes.
+   */
   async expectAllAlike(): Promise<void> {
     await this.cluster.untilWritable(this.withinMs);
     const states = await settledMemberStates(this.cluster, this.withinMs);
@@ -63,7 +69,10 @@ export class LoadedCluster implements AsyncDisposable {
     expect(become).toEqual(become.map(() => become[0]));
   }
 
-  /** Expects that writes and linearizable reads fail for want of a majority. A dead gateway or broker doesn't pass for that. */
+  /**
+   * Expects that writes and linearizable reads fail for want of a majority. A dead gateway or broker doesn't
+   * pass for that.
+   */
   async expectNoMajority(): Promise<void> {
     const key = Buffer.from("harness/probe");
     const refusalOf = (call: Promise<unknown>): Promise<unknown> =>

@@ -27,7 +27,10 @@ export type WritingClient = Pick<EtcdClient, "put" | "range">;
 const pauseAfterFailureMs = 20;
 /** The pause between two puts of a calm writer. */
 const calmPauseMs = 100;
-/** Calm writers keep their full speed for this time after `untilAcknowledged`. So the next fault hits puts in progress. */
+/**
+ * Calm writers keep their full speed for this time after `untilAcknowledged`. So the next fault hits puts in
+ * progress.
+ */
 const fullSpeedMs = 1000;
 
 export interface WriteLoadOptions {
@@ -35,8 +38,8 @@ export interface WriteLoadOptions {
   readonly prefix: string;
   readonly writers: number;
   /**
-   * "calm": the writers slow down, except during `untilAcknowledged` and shortly after it. This saves processor time in
-   * tests that mostly wait for processes to start. Default: "full".
+   * "calm": the writers slow down, except during `untilAcknowledged` and shortly after it. This saves
+   * processor time in tests that mostly wait for processes to start. Default: "full".
    */
   readonly pace?: "full" | "calm";
 }
@@ -133,7 +136,8 @@ export class WriteLoad {
 }
 
 /**
- * Finds writes with equal revisions, and writes with a smaller revision than one that had returned before they began.
+ * Finds writes with equal revisions, and writes with a smaller revision than one that had returned before
+ * they began.
  */
 export function orderViolations(writes: readonly AcknowledgedWrite[]): string[] {
   const found: string[] = [];

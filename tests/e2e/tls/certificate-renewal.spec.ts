@@ -95,7 +95,8 @@ async function renewEverything(scene: Scene): Promise<void> {
 }
 
 describe("certificates, keys and CAs are renewed without a failed request or a lost event", () => {
-  // Two brokers listen to each other themselves. The third member does it for its broker, because of a flag that nats-server doesn't know.
+  // Two brokers listen to each other themselves. The third member does it for its broker, because of a flag
+  // that nats-server doesn't know.
   it("by members that are a process each, which also find each other again", async () => {
     await using directory = await temporaryDirectory("renewal");
     const issued = new IssuedCertificates(directory.path);

@@ -21,8 +21,8 @@ const PREFIX = "load/";
 const WITHIN_MS = 30_000;
 
 /**
- * Clients that put and watch with TLS until they are stopped, over gRPC and NATS. One makes a new
- * connection for each put. None does so over NATS: nats-server refuses a client that logs in at the moment of a reload.
+ * Clients that put and watch with TLS until they are stopped, over gRPC and NATS. One makes a new connection
+ * for each put. None does so over NATS: nats-server refuses a client that logs in at the moment of a reload.
  */
 export class RenewalLoad {
   /** The files for new connections. */
@@ -76,7 +76,11 @@ export class RenewalLoad {
     await Promise.all(this.#loads.map((each) => each.untilAcknowledged(count, WITHIN_MS)));
   }
 
-  /** Stops writing, and waits for the events. @returns All failed puts, and the revisions that a watch lacks or has twice. */
+  /**
+   * Stops writing, and waits for the events.
+   *
+   * @returns All failed puts, and the revisions that a watch lacks or has twice.
+   */
   async stop(): Promise<{ readonly failed: readonly unknown[]; readonly lost: readonly string[] }> {
     await Promise.all(this.#loads.map((each) => each.stop()));
     const written = this.#loads

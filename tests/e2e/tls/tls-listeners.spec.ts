@@ -13,7 +13,10 @@ import { temporaryDirectory, type TemporaryDirectory } from "../../harness/tempo
 import { TestAuthority, writePair } from "../../harness/test-authority";
 import { certificateShownTo, measureHandshakeTimeout, type Protocol } from "../../harness/tls-probe";
 
-/** Both kinds of settings run at once: TLS 1.2 with a single suite and all rules for certificates, or only TLS 1.3. */
+/**
+ * Both kinds of settings run at once: TLS 1.2 with a single suite and all rules for certificates, or only TLS
+ * 1.3.
+ */
 type Settings = "rules" | "modern";
 
 interface Listener {
@@ -30,8 +33,8 @@ const ALLOWED = "client.example";
 const READY_MS = 120_000;
 const RELOAD_MS = 20_000;
 
-// Goal: every listener has every protection. Method: each client below knocks at all listeners at once, so a new listener meets all of
-// them, and a new kind of client meets all listeners.
+// Goal: every listener has every protection. Method: each client below knocks at all listeners at once, so a
+// new listener meets all of them, and a new kind of client meets all listeners.
 describe("TLS on every listener", () => {
   const authority = new TestAuthority("CA");
   const nextAuthority = new TestAuthority("next CA");

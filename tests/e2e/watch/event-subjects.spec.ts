@@ -55,8 +55,8 @@ function countingFrom(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, at) => first + at);
 }
 
-// Goal: a client that can only subscribe to subjects gets every change. Method: a plain connection without our client
-// library.
+// Goal: a client that can only subscribe to subjects gets every change. Method: a plain connection without
+// our client library.
 describe("event subjects", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;

@@ -63,8 +63,9 @@ class Listener {
   }
 }
 
-// Goal: an informer shows the content of the store, when its fan-outs are killed, also after compactions. Method: its
-// cache is compared with reads of the store at the cache's revision, at random moments during writes.
+// Goal: an informer shows the content of the store, when its fan-outs are killed, also after compactions.
+// Method: its cache is compared with reads of the store at the cache's revision, at random moments during
+// writes.
 describe("an informer over a cluster of real processes", () => {
   let cluster: QuorateCluster;
   let client: QuorateClient;
@@ -125,7 +126,8 @@ describe("an informer over a cluster of real processes", () => {
     expect(differences).toBe(0);
     expect(comparisons).toBeGreaterThan(5);
 
-    const { revision } = await client.put("elsewhere", ""); // not a key of the informer, so it must ask for progress
+    // Not a key of the informer, so it must ask for progress.
+    const { revision } = await client.put("elsewhere", "");
     await informer.waitFor(revision, { signal: AbortSignal.timeout(recoveryMaxMs) });
     expect(informer.revision).toBeGreaterThanOrEqual(revision);
     expect(await differsNow()).toBe(false);

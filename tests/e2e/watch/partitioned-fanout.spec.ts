@@ -13,9 +13,9 @@ const KEY = btoa("k");
 
 jest.setTimeout(240_000);
 
-// Goal: a fan-out that is cut off from the leader says so, and a gateway that still reaches both uses another one. Method: three brokers. The
-// first has one member and the fan-out `near`, the second the majority and the fan-out `far`, the third the gateway. The route between the
-// first two is cut.
+// Goal: a fan-out that is cut off from the leader says so, and a gateway that still reaches both uses another
+// one. Method: three brokers. The first has one member and the fan-out `near`, the second the majority and
+// the fan-out `far`, the third the gateway. The route between the first two is cut.
 describe("a fan-out that is cut off from the leader", () => {
   const owned = new AsyncDisposableStack();
   const processes = new Map<string, { readonly kept: ManagedProcess; readonly pages: HttpCaller }>();
@@ -47,7 +47,11 @@ describe("a fan-out that is cut off from the leader", () => {
     });
   }
 
-  /** Opens a watch at the gateway. @returns A function that gives its next response. */
+  /**
+   * Opens a watch at the gateway.
+   *
+   * @returns A function that gives its next response.
+   */
   async function watch(): Promise<() => Promise<string>> {
     const body = JSON.stringify({ create_request: { key: KEY } });
     const response = await fetch(`http://${gateway}/v3/watch`, { method: "POST", body });

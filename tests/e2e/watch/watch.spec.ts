@@ -10,8 +10,9 @@ import { WriteLoad } from "../support/write-load";
 const recoveryMaxMs = 30_000;
 const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 
-// Goal: an open stream gets every change once and in order, whichever process behind its gateway is killed. Method: the
-// stream watches all keys, so its revisions must have no gap and must include every acknowledged write.
+// Goal: an open stream gets every change once and in order, whichever process behind its gateway is killed.
+// Method: the stream watches all keys, so its revisions must have no gap and must include every acknowledged
+// write.
 describe("a watch stream over a cluster of real processes", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;

@@ -31,8 +31,8 @@ const WITHIN_MS = 90_000;
 const VIOLATIONS_SHOWN_MAX = 20;
 
 /**
- * Repeats one fault until enough writes are acknowledged. Then no acknowledged write may be missing, revisions must be
- * unique and follow real time, and all members must be equal.
+ * Repeats one fault until enough writes are acknowledged. Then no acknowledged write may be missing,
+ * revisions must be unique and follow real time, and all members must be equal.
  */
 export async function runAcknowledgedWrites(
   options: AcknowledgedWritesOptions,

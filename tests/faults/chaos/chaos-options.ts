@@ -40,7 +40,10 @@ interface ParsedFlags {
   readonly atOnce: number;
 }
 
-/** Parses the command line of `npm run chaos`. It prints a message and exits if the options are wrong or the user asked for help. */
+/**
+ * Parses the command line of `npm run chaos`. It prints a message and exits if the options are wrong or the
+ * user asked for help.
+ */
 export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
   const faults = Object.keys(NEMESES);
   const command = new Command("chaos")

@@ -41,7 +41,9 @@ async function runRounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
   return count("not checked") > 0 ? "not checked" : "kept";
 }
 
-/** Runs one round. An exception counts as "not checked", because a cluster that doesn't start proves nothing. */
+/**
+ * Runs one round. An exception counts as "not checked", because a cluster that doesn't start proves nothing.
+ */
 async function tryRound(options: ChaosOptions, seed: number): Promise<RoundReport> {
   const { healing, topology, roundSeconds, faultSecondsMax } = options;
   const round = { ...options, seed, seconds: roundSeconds, command: repeatCommand(options, seed) };

@@ -3,7 +3,9 @@ import type { Fault } from "./nemeses";
 
 /** Exit codes of a process that could not reach its broker, or whose predecessor still held its lock. */
 const ALWAYS_ALLOWED = [69, 75];
-/** Exit codes of a raft-node that faults can cause (docs/reference/formats.md). Never 71, a broken invariant. */
+/**
+ * Exit codes of a raft-node that faults can cause (docs/reference/formats.md). Never 71, a broken invariant.
+ */
 const ALLOWED: Partial<Record<Fault, readonly number[]>> = {
   corruption: [70, 73, 74],
   membership: [77],

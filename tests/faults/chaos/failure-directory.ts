@@ -6,8 +6,8 @@ import { serializeHistory } from "../../consistency/checkers/history-file";
 import type { RecordedRun } from "../../consistency/checkers/recorded-run";
 
 /**
- * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The directory is `QUORATE_CHAOS`,
- * or a temporary one.
+ * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The directory is
+ * `QUORATE_CHAOS`, or a temporary one.
  *
  * @returns The directory of this run.
  */

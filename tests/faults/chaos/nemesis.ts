@@ -7,13 +7,21 @@ import type { LinkedCluster } from "../../harness/linked-cluster";
 export interface NemesisContext {
   readonly cluster: LinkedCluster;
   readonly prng: Prng;
-  /** Compacts as much as possible without losing a record. @returns The revision; 0 if nothing was compacted. */
+  /**
+   * Compacts as much as possible without losing a record.
+   *
+   * @returns The revision; 0 if nothing was compacted.
+   */
   readonly compact: () => Promise<number>;
 }
 
 /** A fault that lasts for a while. */
 export interface Nemesis {
-  /** Starts the fault. @returns The action and its victims, for people. */
+  /**
+   * Starts the fault.
+   *
+   * @returns The action and its victims, for people.
+   */
   start(): Promise<string>;
   /** Ends the fault, whatever other faults are active. */
   heal(): Promise<void>;

@@ -28,9 +28,14 @@ const MIXES: readonly { readonly mix: Mix; readonly keys: number; readonly clien
   { mix: "txn", keys: 4, clients: 4 },
   { mix: "list-append", keys: 4, clients: 4 },
 ];
-/** The interval between a client's calls. The rate is low, so that the linearizability search ends in time. */
+/**
+ * The interval between a client's calls. The rate is low, so that the linearizability search ends in time.
+ */
 const CALL_EVERY_MS = 60;
-/** The most calls of one load. A load with more is replaced by one on other keys, which keeps each key's history short enough for the checkers. */
+/**
+ * The most calls of one load. A load with more is replaced by one on other keys, which keeps each key's
+ * history short enough for the checkers.
+ */
 const OPERATIONS_MAX = 1200;
 const TIMEOUT_MS = 1500;
 const LEASE_HOLDERS = 4;

@@ -70,7 +70,10 @@ export interface RoundReport {
 const CHECKERS = ["revisions", "linearizability", "watches", "durability"];
 const GATEWAYS = 3;
 const FANOUTS = 2;
-/** The successful calls of each load before the first fault, and after the last one. It is a count and not a time, because a busy machine needs longer. */
+/**
+ * The successful calls of each load before the first fault, and after the last one. It is a count and not a
+ * time, because a busy machine needs longer.
+ */
 const FAULT_FREE_OPERATIONS = 20;
 const FAULT_FREE_WITHIN_MS = 60_000;
 

@@ -44,9 +44,10 @@ export type RoundName = keyof typeof ROUNDS;
 /** The round that the gate plays. It has a spec of its own, because the stages of CI select whole specs. */
 export const GATE_ROUND = "members are killed" satisfies RoundName;
 
-// Goal: a cluster of real processes keeps its promises to clients under any fault. Method: each round has a new
-// cluster, with a broker for each member, and records what its clients and watchers get. All checkers then read the
-// records. `npm run chaos` does the same for longer, with overlapping faults. QUORATE_SEED repeats a round.
+// Goal: a cluster of real processes keeps its promises to clients under any fault. Method: each round has a
+// new cluster, with a broker for each member, and records what its clients and watchers get. All checkers
+// then read the records. `npm run chaos` does the same for longer, with overlapping faults. QUORATE_SEED
+// repeats a round.
 export function declareRounds(names: readonly RoundName[]): void {
   const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
   const possible = new Set(possibleFaults());

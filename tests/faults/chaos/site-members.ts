@@ -5,7 +5,9 @@ import { SupervisedMembers } from "./healing/supervised-members";
 
 export const WITHIN_MS = 120_000;
 
-/** Waits until a write through this member succeeds. A connected quorum must serve even while a fault lasts. */
+/**
+ * Waits until a write through this member succeeds. A connected quorum must serve even while a fault lasts.
+ */
 export async function untilWritable(cluster: SupervisedMembers, name: string): Promise<void> {
   await eventually(`a write at ${name}`, { withinMs: WITHIN_MS, everyMs: 200 }, () =>
     cluster.withClient(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
@@ -13,7 +15,8 @@ export async function untilWritable(cluster: SupervisedMembers, name: string): P
 }
 
 /**
- * Starts each initial member at a site of the same name. Clients call a member's own loopback address, so they stay with it when its site is cut off.
+ * Starts each initial member at a site of the same name. Clients call a member's own loopback address, so
+ * they stay with it when its site is cut off.
  *
  * @param variables Environment variables for the members.
  */

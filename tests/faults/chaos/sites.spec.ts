@@ -70,7 +70,8 @@ async function play(
   return new Map(Object.keys(FAULTS).map((name) => [name, 1]));
 }
 
-// The other rounds break connections in a proxy. Here packets vanish, so TCP's own retries and timeouts take part.
+// The other rounds break connections in a proxy. Here packets vanish, so TCP's own retries and timeouts take
+// part.
 describeWithNetwork("three sites that are 40 ms apart", () => {
   it.each([
     ["IPv4", "10.9.0."],

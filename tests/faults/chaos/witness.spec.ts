@@ -1,4 +1,5 @@
-// Goal: two members with a witness keep all promises, and one of them serves. Method: faults on a network of sites, judged by the checkers.
+// Goal: two members with a witness keep all promises, and one of them serves. Method: faults on a network of
+// sites, judged by the checkers.
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -113,7 +114,8 @@ async function untilOneServes(cluster: SupervisedMembers): Promise<void> {
 }
 
 async function untilProtected(cluster: SupervisedMembers): Promise<void> {
-  // After several claims in a row, the leader waits 60 election timeouts before it renews the object. So that has a wait of its own.
+  // After several claims in a row, the leader waits 60 election timeouts before it renews the object. So that
+  // has a wait of its own.
   await untilWitnessOpen(cluster);
   await cluster.untilHealthy(WITHIN_MS);
   // A slow claim may have arrived meanwhile.

@@ -16,8 +16,9 @@ const NAME = "chart";
 const DOMAIN = `${RELEASE.Name}-quorate-peers.${RELEASE.Namespace}.svc`;
 
 /**
- * Plays Kubernetes for the chart's StatefulSet. Each pod is a container with the chart's command, variables, files and host name, and
- * is asked by the chart's probes. Members have certificates for each other. There is no API server, so they scale by their files.
+ * Plays Kubernetes for the chart's StatefulSet. Each pod is a container with the chart's command, variables,
+ * files and host name, and is asked by the chart's probes. Members have certificates for each other. There is
+ * no API server, so they scale by their files.
  */
 export class ChartCluster extends ContainerCluster {
   #set: PodOwner | undefined;
@@ -39,7 +40,10 @@ export class ChartCluster extends ContainerCluster {
     return new ChartCluster(await ClusterNetworks.create(NAME), directory);
   }
 
-  /** As `helm upgrade --install`. Pods come and go all at once, and claims are kept. Returns once all pods are ready. */
+  /**
+   * As `helm upgrade --install`. Pods come and go all at once, and claims are kept. Returns once all pods are
+   * ready.
+   */
   async apply(members: Mapping): Promise<void> {
     const manifests = renderChart({ tls: { insecure: true, peer: { secretName: "peer" } }, members });
     const set = podsOf(manifests)[0]!;
@@ -63,8 +67,9 @@ export class ChartCluster extends ContainerCluster {
   /** Waits until all probes of all pods succeed. */
   async untilReady(): Promise<void> {
     const { startupProbe, readinessProbe, livenessProbe } = this.#set!.containers[0]!;
-    // A start has as long as a kubelet gives it. On a busy machine it takes ten times as long as usual, or more.
-    // The same holds for the other probes, because a member on an old volume starts a second time to join.
+    // A start has as long as a kubelet gives it. On a busy machine it takes ten times as long as usual, or
+    // more. The same holds for the other probes, because a member on an old volume starts a second time to
+    // join.
     const withinMs = startupProbe!.periodSeconds * startupProbe!.failureThreshold! * 1000;
     for (const name of this.members)
       for (const probe of [startupProbe!, readinessProbe!, livenessProbe!]) {

@@ -12,8 +12,8 @@ const WRITES_PER_STEP = 10;
 const settings = { "ballast-bytes": "0", "election-timeout": "500" };
 const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
 
-// Goal: the chart's pods heal and scale with nobody's help, and lose nothing. Method: they run as containers, with the chart's
-// commands, files and probes, while a client writes. The tests build on each other.
+// Goal: the chart's pods heal and scale with nobody's help, and lose nothing. Method: they run as containers,
+// with the chart's commands, files and probes, while a client writes. The tests build on each other.
 (skippedBecause() === undefined ? describe : describe.skip)("the chart's pods in containers", () => {
   let directory: TemporaryDirectory;
   let cluster: ChartCluster;

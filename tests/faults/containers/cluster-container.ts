@@ -21,7 +21,10 @@ export interface ContainerPlan {
   readonly environment?: Readonly<Record<string, string>>;
   /** Its host name, if that is not `name`. */
   readonly host?: string;
-  /** As the compose files and the chart run it: without privileges, on a read-only file system, and started again if it ends. */
+  /**
+   * As the compose files and the chart run it: without privileges, on a read-only file system, and started
+   * again if it ends.
+   */
   readonly isDeployed?: boolean;
 }
 
@@ -34,7 +37,10 @@ const DEPLOYED = {
   SecurityOpt: ["no-new-privileges:true"],
 };
 
-/** A container of a cluster. Faults may overlap, so a call that doesn't fit the container's state does nothing. */
+/**
+ * A container of a cluster. Faults may overlap, so a call that doesn't fit the container's state does
+ * nothing.
+ */
 export class ClusterContainer {
   #started: StartedTestContainer | undefined;
   #earlierLogs = "";
@@ -68,8 +74,8 @@ export class ClusterContainer {
       protected override containerCreated = (id: string): Promise<void> => networks.connect(id, host);
 
       /**
-       * Docker's health check is off: it would start a program every few seconds in many containers, and no test reads
-       * the result.
+       * Docker's health check is off: it would start a program every few seconds in many containers, and no
+       * test reads the result.
        */
       withoutHealthCheck(): this {
         this.createOpts.Healthcheck = { Test: ["NONE"] };
@@ -107,7 +113,11 @@ export class ClusterContainer {
     );
   }
 
-  /** Sends SIGTERM and waits. @returns The exit code. */
+  /**
+   * Sends SIGTERM and waits.
+   *
+   * @returns The exit code.
+   */
   async stop(): Promise<number> {
     await this.#unless(
       ({ Running }) => !Running,
@@ -123,7 +133,10 @@ export class ClusterContainer {
     );
   }
 
-  /** Stops the processes by signals. On a busy machine with cgroup v1, `docker pause` gives up before all threads have stopped. */
+  /**
+   * Stops the processes by signals. On a busy machine with cgroup v1, `docker pause` gives up before all
+   * threads have stopped.
+   */
   async pause(): Promise<void> {
     if (!(await this.#state()).Running) return;
     const container = (await docker()).getContainer(this.#id);
@@ -246,7 +259,9 @@ class NoWait implements WaitStrategy {
   }
 }
 
-/** Reads a container's output from Docker's frames: a header of eight bytes, whose last four are the length. */
+/**
+ * Reads a container's output from Docker's frames: a header of eight bytes, whose last four are the length.
+ */
 function textOfFrames(bytes: Buffer): string {
   const parts: Buffer[] = [];
   for (let at = 0; at + 8 <= bytes.length;) {

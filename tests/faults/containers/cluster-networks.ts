@@ -1,9 +1,9 @@
 import { docker, runLabels, runName } from "./docker-objects";
 
 /**
- * The networks of one cluster. Members and other parts talk only in the private network. A second network maps ports to
- * this machine, and its containers can't reach each other. So a container that is cut off from the private network can
- * still answer clients.
+ * The networks of one cluster. Members and other parts talk only in the private network. A second network
+ * maps ports to this machine, and its containers can't reach each other. So a container that is cut off from
+ * the private network can still answer clients.
  */
 export class ClusterNetworks {
   private constructor(private readonly cluster: string) {}

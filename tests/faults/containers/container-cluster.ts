@@ -96,7 +96,11 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
     if (!keepsVolume) await container.wipe();
   }
 
-  /** Ends all faults of containers and networks. @returns The number of dropped packets. */
+  /**
+   * Ends all faults of containers and networks.
+   *
+   * @returns The number of dropped packets.
+   */
   async heal(names: readonly string[] = this.containers.map(({ name }) => name)): Promise<number> {
     const dropped = await Promise.all(
       names.map(async (name) => {
@@ -162,8 +166,8 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
   }
 
   /**
-   * Removes the containers, so that they don't use the machine while other tests run. The rest goes at the end of the
-   * test run.
+   * Removes the containers, so that they don't use the machine while other tests run. The rest goes at the
+   * end of the test run.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     if (!isToBeKept()) await Promise.all(this.containers.map((container) => container.remove()));

@@ -16,7 +16,10 @@ export function skip(reason: string): void {
   process.env[SKIPPED_VARIABLE] = reason;
 }
 
-/** Lets every spec here fail. An error thrown by the global setup would end the specs of all other directories too. */
+/**
+ * Lets every spec here fail. An error thrown by the global setup would end the specs of all other directories
+ * too.
+ */
 export function fail(reason: string): void {
   process.env[FAILED_VARIABLE] = reason;
 }

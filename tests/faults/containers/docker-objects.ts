@@ -52,7 +52,8 @@ async function removeWhere(isMeant: (run: string) => boolean): Promise<void> {
   const isOurs = ({ Labels }: { readonly Labels?: Readonly<Record<string, string>> | undefined }): boolean =>
     isMeant(Labels?.[RUN_LABEL] ?? "");
   const containers = await client.listContainers({ all: true, filters });
-  // One at a time: Docker 20 can miscount a network's endpoints if several leave at once, and then refuses to remove the network.
+  // One at a time: Docker 20 can miscount a network's endpoints if several leave at once, and then refuses to
+  // remove the network.
   for (const { Id } of containers.filter(isOurs))
     await client.getContainer(Id).remove({ force: true, v: true });
   const networks = await client.listNetworks({ filters });

@@ -9,8 +9,8 @@ import type { ContainerCluster } from "./container-cluster";
 const LINES_SHOWN = 15;
 
 /**
- * Runs a step. If it fails, the error also names the directory with the evidence and shows the last lines of all
- * containers.
+ * Runs a step. If it fails, the error also names the directory with the evidence and shows the last lines of
+ * all containers.
  */
 export async function orKeepEvidence<T>(
   cluster: ContainerCluster,
@@ -29,8 +29,8 @@ export async function orKeepEvidence<T>(
 }
 
 /**
- * Keeps the evidence of a failed trial: recorded calls, faults and the output of all containers. The directory is
- * `QUORATE_CONTAINERS_EVIDENCE`, or a temporary one.
+ * Keeps the evidence of a failed trial: recorded calls, faults and the output of all containers. The
+ * directory is `QUORATE_CONTAINERS_EVIDENCE`, or a temporary one.
  *
  * @returns The directory, and the last lines of each container.
  */

@@ -20,7 +20,8 @@ const START_MS = 180_000;
 const STEP_MS = 180_000;
 const FAULTS = 12;
 
-// Goal and method are those of the stacked cluster. Here brokers, members, gateways and fan-outs fail separately.
+// Goal and method are those of the stacked cluster. Here brokers, members, gateways and fan-outs fail
+// separately.
 (skippedBecause() === undefined ? describe : describe.skip)("an external cluster in containers", () => {
   const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
   let cluster: ExternalCluster;

@@ -2,7 +2,8 @@ import type { Outcome, StoreRequest } from "../../consistency/checkers/history";
 import type { StoreClient } from "../../consistency/workloads/store-client";
 
 /**
- * Sends calls to one endpoint until a call gets no response, then to the next one, like a client with several endpoints.
+ * Sends calls to one endpoint until a call gets no response, then to the next one, like a client with several
+ * endpoints.
  */
 export class FailoverProxy implements StoreClient {
   #at = 0;

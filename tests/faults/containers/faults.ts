@@ -103,8 +103,8 @@ export function slow(order: Order): Fault {
 }
 
 /**
- * Cuts the network into groups, chosen when the fault begins so that the leader has no majority. Containers in no group
- * reach everybody.
+ * Cuts the network into groups, chosen when the fault begins so that the leader has no majority. Containers
+ * in no group reach everybody.
  */
 export function split(
   order: Omit<Order, "victims"> & {

@@ -9,7 +9,11 @@ export const QUORATE_IMAGE = "quorate:tests";
 export const NEXT_IMAGE = "quorate:tests-next";
 export const BROKER_IMAGE = "quorate-nats:local";
 
-/** Builds both images. @throws {Error} The message has the output of the build. */
+/**
+ * Builds both images.
+ *
+ * @throws {Error} The message has the output of the build.
+ */
 export async function buildImages(): Promise<void> {
   const script = join(repositoryRoot, "infra/images/build-images.mjs");
   await succeed(nodeExecutable, [script, "--tag", QUORATE_IMAGE]);

@@ -10,8 +10,8 @@ import type { InsideSettings } from "./inside-settings";
 import { machineMs } from "./machine-clock";
 
 /**
- * Clients in a container inside the private network. The program runs until SIGTERM and then prints its recorded calls.
- * Their times are from a clock that all processes of this machine share.
+ * Clients in a container inside the private network. The program runs until SIGTERM and then prints its
+ * recorded calls. Their times are from a clock that all processes of this machine share.
  */
 async function main(settings: InsideSettings): Promise<void> {
   const { gateways, brokerUrls, cluster, timeoutMs, seed, ...load } = settings;

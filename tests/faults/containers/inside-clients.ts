@@ -18,7 +18,10 @@ const RUN_WITHIN_MS = 60_000;
 export class InsideClients {
   private constructor(private readonly container: ClusterContainer) {}
 
-  /** @param directory For the bundled program. @throws {NotInTimeError} The clients get no responses. */
+  /**
+   * @param directory For the bundled program.
+   * @throws {NotInTimeError} The clients get no responses.
+   */
   static async start(
     cluster: ContainerCluster,
     settings: Omit<InsideSettings, keyof ContainerCluster["inside"] | "cluster">,
@@ -46,7 +49,11 @@ export class InsideClients {
     return new InsideClients(container);
   }
 
-  /** Ends the clients. @returns Their calls, with times of this process's clock. */
+  /**
+   * Ends the clients.
+   *
+   * @returns Their calls, with times of this process's clock.
+   */
   async collected(): Promise<readonly Operation[]> {
     const code = await this.container.stop();
     const logs = await this.container.logs();

@@ -10,8 +10,8 @@ const WITHIN_MS = 30_000;
 /** Long enough for a member that can answer. */
 const RESPONSE_TIMEOUT_MS = 2000;
 
-// Goal: users of @quorate/testcontainers can test against failures that are real. Method: each failure must silence its
-// member, and the others must serve.
+// Goal: users of @quorate/testcontainers can test against failures that are real. Method: each failure must
+// silence its member, and the others must serve.
 (skippedBecause() === undefined ? describe : describe.skip)("QuorateContainer", () => {
   let store: StartedQuorateContainer;
 
@@ -61,7 +61,11 @@ const RESPONSE_TIMEOUT_MS = 2000;
     expect(await store.getClient().get("before")).toBeUndefined();
   });
 
-  /** Reads over the gateway of a member. @throws {Error} It doesn't answer, or can't serve. */
+  /**
+   * Reads over the gateway of a member.
+   *
+   * @throws {Error} It doesn't answer, or can't serve.
+   */
   async function readAt(member: string): Promise<string> {
     const endpoint = store.getClientEndpoints()[store.getMembers().indexOf(member)]!;
     const response = await fetch(`${endpoint}/v3/kv/range`, {

@@ -39,7 +39,11 @@ export async function losePackets(container: ClusterContainer, probability: numb
   ]);
 }
 
-/** Delays all packets from `container` in the private network. @returns The method. */
+/**
+ * Delays all packets from `container` in the private network.
+ *
+ * @returns The method.
+ */
 export async function slowDown(container: ClusterContainer): Promise<string> {
   const device = await deviceOf(container);
   const add = (how: string): Promise<string> =>
@@ -53,7 +57,11 @@ export async function slowDown(container: ClusterContainer): Promise<string> {
   }
 }
 
-/** Lets all packets pass again. @returns The number of dropped packets. */
+/**
+ * Lets all packets pass again.
+ *
+ * @returns The number of dropped packets.
+ */
 export async function letThrough(container: ClusterContainer): Promise<number> {
   const rules = await inNetworkOf(container, "iptables", ["-L", "INPUT", "-v", "-x", "-n"]);
   await inNetworkOf(container, "iptables", ["-F", "INPUT"]);

@@ -18,7 +18,9 @@ const SERVICES = readComposeFile("stacked.yaml", { QUORATE_CLUSTER: NAME }).serv
 const CLIENTS = 2379;
 const NATS = 4222;
 
-/** The members of `stacked.yaml`, with its commands and variables. Each has its own broker in its container. */
+/**
+ * The members of `stacked.yaml`, with its commands and variables. Each has its own broker in its container.
+ */
 export class StackedCluster extends ContainerCluster {
   /** @throws {NotInTimeError} The cluster takes no writes. */
   static async start(): Promise<StackedCluster> {

@@ -9,9 +9,9 @@ const START_MS = 180_000;
 const STEP_MS = 180_000;
 const FAULTS = 11;
 
-// Goal: members with their own brokers lose nothing and give only right answers under faults of containers and of their
-// network. Method: one cluster goes through all faults while clients outside and inside record their calls. All
-// checkers read the records at the end. The tests build on each other.
+// Goal: members with their own brokers lose nothing and give only right answers under faults of containers
+// and of their network. Method: one cluster goes through all faults while clients outside and inside record
+// their calls. All checkers read the records at the end. The tests build on each other.
 (skippedBecause() === undefined ? describe : describe.skip)("a stacked cluster in containers", () => {
   const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
   let cluster: StackedCluster;

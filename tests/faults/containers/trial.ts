@@ -38,8 +38,8 @@ const INSIDE = {
 } as const;
 
 /**
- * A cluster that goes through one fault after another, with clients outside and inside. At the end all checkers read
- * their recorded calls.
+ * A cluster that goes through one fault after another, with clients outside and inside. At the end all
+ * checkers read their recorded calls.
  */
 export class Trial implements AsyncDisposable {
   readonly #journal: string[] = [];
@@ -98,7 +98,11 @@ export class Trial implements AsyncDisposable {
     });
   }
 
-  /** Ends the clients and checks all recorded calls. @returns Figures, for people. */
+  /**
+   * Ends the clients and checks all recorded calls.
+   *
+   * @returns Figures, for people.
+   */
   async conclude(faultsMin: number): Promise<string> {
     return await this.#guarded(async () => {
       await this.loads.stop();

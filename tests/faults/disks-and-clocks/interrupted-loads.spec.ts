@@ -28,7 +28,8 @@ const SYNC_MS = 10;
 const QUORATE = serviceMain("quorate");
 const tool = (name: string): string => join(repositoryRoot, "services/quorate/bin", `${name}.js`);
 
-// Goal: wherever a load ends, no member serves a part of the data. A new member's snapshot is in power-loss.spec.ts.
+// Goal: wherever a load ends, no member serves a part of the data. A new member's snapshot is in
+// power-loss.spec.ts.
 describeWithPreloading("a load that is killed, or loses power,", () => {
   let source: MemberCluster;
   let [backups, snapshot, whole] = ["", "", ""];

@@ -16,10 +16,10 @@ const syncMs = 100;
 /** Longer than an election timeout. For that time a leader keeps entries that a silent member lacks. */
 const keptForMs = 1500;
 
-// Goal: acknowledged writes are synced. kill -9 can't test this, because unsynced data stays in the page cache. Method:
-// all members lose power at once under load, several times. Syncs are slow, so that a response before its sync would
-// show. Every second time a random part of the unsynced data survives, and files end in the middle of a record.
-// QUORATE_SEED repeats the draws.
+// Goal: acknowledged writes are synced. kill -9 can't test this, because unsynced data stays in the page
+// cache. Method: all members lose power at once under load, several times. Syncs are slow, so that a response
+// before its sync would show. Every second time a random part of the unsynced data survives, and files end in
+// the middle of a record. QUORATE_SEED repeats the draws.
 describeWithPreloading("the power of all members", () => {
   const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
 

@@ -1,5 +1,5 @@
-// A process that a spec controls: it reads file operations as lines of JSON and answers "ok" or an error code. Files
-// stay open between operations, as in a storage engine.
+// A process that a spec controls: it reads file operations as lines of JSON and answers "ok" or an error
+// code. Files stay open between operations, as in a storage engine.
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";

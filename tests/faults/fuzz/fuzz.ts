@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
 
-// Most decoders are internal functions of a library, and only the test runner can import them. So this command runs the
-// specs for one target.
+// Most decoders are internal functions of a library, and only the test runner can import them. So this
+// command runs the specs for one target.
 
 interface Flags {
   readonly target?: string;

@@ -3,7 +3,10 @@ import { join } from "node:path";
 
 import { eventually } from "../../harness/eventually";
 
-/** A control group with a memory limit, below that of this process. It needs root, and version 1 of control groups. */
+/**
+ * A control group with a memory limit, below that of this process. It needs root, and version 1 of control
+ * groups.
+ */
 export class ControlGroup implements AsyncDisposable {
   readonly #path: string;
 

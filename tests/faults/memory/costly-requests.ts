@@ -31,7 +31,10 @@ interface MessageType {
   readonly field: readonly { readonly name: string; readonly type: string }[];
 }
 
-/** Draws a value for every field that the proto file declares. A new field fails the test until it has its line here. */
+/**
+ * Draws a value for every field that the proto file declares. A new field fails the test until it has its
+ * line here.
+ */
 export function drawRequest(method: string, target: Target, prng: Prng): object {
   const { prefix, keys, lease, revisions } = target;
   const pick = <T>(...values: T[]): T => randomPick(prng, values);

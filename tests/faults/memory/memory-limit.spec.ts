@@ -30,7 +30,8 @@ const INVALID_ARGUMENT = 3;
 
 jest.setTimeout(600_000);
 
-// Goal: no client gets a member killed, or another client refused. Method: the kernel limits the member, and a bystander puts all the time.
+// Goal: no client gets a member killed, or another client refused. Method: the kernel limits the member, and
+// a bystander puts all the time.
 describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => {
   let cleanUp: AsyncDisposableStack;
   let group: ControlGroup;
@@ -60,7 +61,8 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
             using flood = connect();
             const calls = flood.flood(path, requestSerialize(request), callers, FLOOD_MS);
             if (name === "Watch") await load.call(etcdMethods.leaseRevoke, { ID: kind.lease });
-            // The first caller may delete a key whose value the others want to keep. Only a request that nobody can send is at fault.
+            // The first caller may delete a key whose value the others want to keep. Only a request that
+            // nobody can send is at fault.
             expect((await calls).filter((code) => code === INVALID_ARGUMENT).length).toBeLessThan(callers);
           });
         }
@@ -98,7 +100,8 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
     await besideBystander("watches of the library", async () => {
       await using client = await QuorateClient.connect({ servers: cluster.planOf("m1").natsUrl });
       const watches = Array.from({ length: 40_000 }, (_, at) => client.watch(`key/${at}`));
-      // A stream whose heartbeats come late loses its place to a waiting one. So every watch may start once, and be refused only later.
+      // A stream whose heartbeats come late loses its place to a waiting one. So every watch may start once,
+      // and be refused only later.
       const firsts = watches.map((watch) => watch.next());
       const refusals = new Set<string>();
       for (const first of firsts) first.catch((error: unknown) => refusals.add(String(error)));

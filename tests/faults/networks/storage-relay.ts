@@ -15,7 +15,10 @@ export interface StorageRelay extends AsyncDisposable {
   requests: number;
 }
 
-/** The host listens at port 9000. A Unix socket leads out of its network, because a route would change that of the machine. */
+/**
+ * The host listens at port 9000. A Unix socket leads out of its network, because a route would change that of
+ * the machine.
+ */
 export async function relayStorage(host: Host, endpoint: string): Promise<StorageRelay> {
   const directory = await temporaryDirectory("relay");
   const path = join(directory.path, "socket");

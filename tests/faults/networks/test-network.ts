@@ -14,7 +14,10 @@ import { temporaryDirectory, type TemporaryDirectory } from "../../harness/tempo
 const COMMAND_MS = 60_000;
 const QUORATE = [nodeExecutable, "--max-semi-space-size=8", serviceMain("quorate")];
 
-/** A machine with namespaces of its own for the network and for mounts. Its interface is `eth0`, and it has no route out. */
+/**
+ * A machine with namespaces of its own for the network and for mounts. Its interface is `eth0`, and it has no
+ * route out.
+ */
 export class Host {
   #member: { readonly child: ChildProcess; readonly output: CapturedOutput } | undefined;
   readonly #children = new Set<ChildProcess>();
@@ -68,7 +71,8 @@ export class Host {
   }
 
   /**
-   * Lets this process call a port like a client on this host, whatever is cut. A route would change the machine's network.
+   * Lets this process call a port like a client on this host, whatever is cut. A route would change the
+   * machine's network.
    *
    * @returns The `127.0.0.1:PORT` to call.
    */
@@ -87,7 +91,11 @@ export class Host {
     return this.run(...QUORATE, ...words, "--endpoints", "127.0.0.1:2379");
   }
 
-  /** Starts a member as the chart does, with `0.0.0.0` for all addresses. @param address As the host of a URL. */
+  /**
+   * Starts a member as the chart does, with `0.0.0.0` for all addresses.
+   *
+   * @param address As the host of a URL.
+   */
   startMember(address: string, ...flags: string[]): void {
     this.#startStore([...QUORATE, "member", ...SMALL_BALLAST], address, flags);
   }
@@ -149,8 +157,8 @@ const switchOf = (site?: string): string => (site === undefined ? "switch" : `si
 const queueOf = (rate: string): string => `root tbf rate ${rate} burst 32k latency 100ms`;
 
 /**
- * Hosts at one central switch, or at the switches of sites that are linked to it. All are in one subnet. It needs root, and changes nothing
- * of this machine's network.
+ * Hosts at one central switch, or at the switches of sites that are linked to it. All are in one subnet. It
+ * needs root, and changes nothing of this machine's network.
  */
 export class TestNetwork implements AsyncDisposable {
   readonly #hosts: Host[] = [];
@@ -169,8 +177,8 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /**
-   * Some kernels lack netem, so the program wirefilter delays the packets. It joins two tap devices: `from-SITE` at the site's switch, and
-   * `to-SITE` at the central one.
+   * Some kernels lack netem, so the program wirefilter delays the packets. It joins two tap devices:
+   * `from-SITE` at the site's switch, and `to-SITE` at the central one.
    *
    * @param site At most 10 characters.
    */
@@ -220,7 +228,10 @@ export class TestNetwork implements AsyncDisposable {
     return (await this.#bytesSentBy(`to-${site}`)) + (await this.#bytesSentBy(`from-${site}`));
   }
 
-  /** @param address With the length of its prefix. @param site Default: the host is at the central switch. */
+  /**
+   * @param address With the length of its prefix.
+   * @param site Default: the host is at the central switch.
+   */
   async addHost(name: string, address: string, site?: string): Promise<Host> {
     const host = await Host.create(name, this.directory.path);
     this.#hosts.push(host);
@@ -254,7 +265,11 @@ export class TestNetwork implements AsyncDisposable {
     await writeFile(this.#hostsFile, lines.join(""));
   }
 
-  /** Limits both directions of a host's link. @param rate As `tc` reads it, such as "4mbit". */
+  /**
+   * Limits both directions of a host's link.
+   *
+   * @param rate As `tc` reads it, such as "4mbit".
+   */
   async limit(host: Host, rate: string): Promise<void> {
     const queue = queueOf(rate);
     await Promise.all([

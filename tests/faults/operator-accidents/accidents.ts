@@ -6,7 +6,11 @@ import type { Site } from "./site";
 
 // The accidents that happen to both topologies. Each begins with a healthy cluster.
 
-/** Copies the disk of a stopped or frozen member. @returns Puts the copy back, like the rollback of a virtual machine. */
+/**
+ * Copies the disk of a stopped or frozen member.
+ *
+ * @returns Puts the copy back, like the rollback of a virtual machine.
+ */
 export function snapshotDisk(site: Pick<Site, "diskOf">, name: string): () => void {
   const disk = site.diskOf(name);
   cpSync(disk, `${disk}.snapshot`, { recursive: true });
@@ -24,7 +28,11 @@ export async function writeSome({ operator }: Site, name: string): Promise<Write
   return [await operator.write(name), await operator.write(name), await operator.write(name)];
 }
 
-/** Starts the third member on its disk from before its last start. @returns Its id until then. */
+/**
+ * Starts the third member on its disk from before its last start.
+ *
+ * @returns Its id until then.
+ */
 export async function rollBackPastStart(site: Site): Promise<string> {
   const { operator, names } = site;
   const [first, , third] = names;
@@ -56,7 +64,8 @@ export async function healRolledBackDisk(site: Site): Promise<void> {
 }
 
 /**
- * The second member's disk goes back, and it elects a leader with the third, which has missed the same writes.
+ * The second member's disk goes back, and it elects a leader with the third, which has missed the same
+ * writes.
  *
  * @param keptPath Where the first member must keep its data.
  */
@@ -94,7 +103,8 @@ export async function cutOffOneMember(site: Site): Promise<void> {
     await operator.until(`${alone} to be not ready`, async () => !(await operator.isReady(alone)));
     const [atLeader, atAlone] = await Promise.all([
       operator.untilDoctor(leader, "count no reserve", ({ faultTolerance: reserve }) => reserve === 0),
-      // With one follower left, a busy machine may cost the leader its term, and doctor then finds no leader anywhere.
+      // With one follower left, a busy machine may cost the leader its term, and doctor then finds no leader
+      // anywhere.
       operator.untilDoctor(alone, "find the others' leader", ({ problems }) =>
         problems.includes("sees no leader"),
       ),
@@ -107,7 +117,10 @@ export async function cutOffOneMember(site: Site): Promise<void> {
   await operator.untilHealthy(names);
 }
 
-/** Wipes the third member, and kills the second one while the third is a learner. Checks what doctor says at the first. */
+/**
+ * Wipes the third member, and kills the second one while the third is a learner. Checks what doctor says at
+ * the first.
+ */
 export async function loseMemberDuringHealing(site: Site): Promise<void> {
   const { operator, names } = site;
   const [survivor, dying, healing] = names;
@@ -134,7 +147,10 @@ export interface TwoClusters {
   readonly ofEmpty: Write;
 }
 
-/** Checks that the first member and the other two report each other as another cluster, and that no gateway mixes them. */
+/**
+ * Checks that the first member and the other two report each other as another cluster, and that no gateway
+ * mixes them.
+ */
 export async function checkTwoClusters(site: Site, { ofGrown, ofEmpty }: TwoClusters): Promise<void> {
   const { operator, names } = site;
   const [initialMember, second] = names;

@@ -16,7 +16,12 @@ export function commandsIn(advice: string, start: string): string[] {
     .filter((one) => one.startsWith(start));
 }
 
-/** Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster accepts it. @returns Its output. */
+/**
+ * Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster
+ * accepts it.
+ *
+ * @returns Its output.
+ */
 export async function follow(operator: Operator, name: string, command: string): Promise<string> {
   const [, ...words] = command.split(" ");
   const attempt = retryableChange(words[1]!, async () => {
@@ -38,8 +43,9 @@ export interface KeptWrites {
 }
 
 /**
- * Checks that the timeline and `quorate doctor` report these writes as kept in `path`, and that the command in the report shows them.
- * Then removes the directory, as the report advises. Until then, writes that no operator has given up must fail `doctor` and raise the alert.
+ * Checks that the timeline and `quorate doctor` report these writes as kept in `path`, and that the command
+ * in the report shows them. Then removes the directory, as the report advises. Until then, writes that no
+ * operator has given up must fail `doctor` and raise the alert.
  *
  * @param name The member at which the tools ask.
  */
@@ -48,7 +54,8 @@ export async function readKeptWrites(
   name: string,
   { holder, path, writes, isGivenUp = false }: KeptWrites,
 ): Promise<void> {
-  // After several elections, the member may learn only that a later entry differs, and not where the logs part.
+  // After several elections, the member may learn only that a later entry differs, and not where the logs
+  // part.
   const revisions = new RegExp(
     `(?:revisions ${writes[0]!.revision}|the last revisions up) to ${writes.at(-1)!.revision}\\b`,
   );
@@ -75,7 +82,11 @@ export async function readKeptWrites(
   await untilQuarantined(0);
 }
 
-/** Runs a command that serves kept data, on free ports. @returns The keys there. */
+/**
+ * Runs a command that serves kept data, on free ports.
+ *
+ * @returns The keys there.
+ */
 async function keysBehind(operator: Operator, command: string): Promise<string[]> {
   await using directory = await temporaryDirectory("kept");
   await using cleanUp = new AsyncDisposableStack();

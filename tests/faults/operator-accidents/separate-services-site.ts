@@ -4,7 +4,10 @@ import { certificatesDirectory, Operator, type OperatedCluster } from "../../har
 import type { TemporaryDirectory } from "../../harness/temporary-directory";
 import type { Site } from "./site";
 
-/** Three machines, each with a broker, a raft-node that heals, and its gateway. A name stands for the raft-node. */
+/**
+ * Three machines, each with a broker, a raft-node that heals, and its gateway. A name stands for the
+ * raft-node.
+ */
 export class ApartSite implements Site, OperatedCluster, AsyncDisposable {
   readonly names = ["n1", "n2", "n3"] as const;
   readonly operator: Operator;

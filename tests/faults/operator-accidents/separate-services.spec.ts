@@ -38,13 +38,15 @@ describe("services apart", () => {
       renameSync(site.diskOf("n1"), `${site.diskOf("n1")}.unmounted`);
       site.start("n1", "gateway1");
       const ofEmpty = await operator.write("n1");
-      // A gateway serves the cluster that it hears first. So gateway2 needs its home member, and gateway3 may get either.
+      // A gateway serves the cluster that it hears first. So gateway2 needs its home member, and gateway3 may
+      // get either.
       site.start("n2", "n3", "gateway3", "fanout1");
       await operator.until("n2 to be up", () => Promise.resolve(site.logOf("n2").includes("member is up")));
       site.start("gateway2");
       await checkTwoClusters(site, { ofGrown, ofEmpty });
 
-      // Gateways and fan-outs that have met the empty cluster first stay with it, and their logs ask for a restart.
+      // Gateways and fan-outs that have met the empty cluster first stay with it, and their logs ask for a
+      // restart.
       await site.kill("n1", ...fronts);
       renameSync(site.diskOf("n1"), `${site.diskOf("n1")}.moved`);
       operator.acceptLossOf([ofEmpty]);

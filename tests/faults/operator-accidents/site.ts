@@ -14,6 +14,10 @@ export interface Site {
   diskOf(name: string): string;
   /** The member's log since it was last started. */
   logOf(name: string): string;
-  /** Separates the machine from the other two. Its clients still reach it. @returns Repairs the network when it is disposed of. */
+  /**
+   * Separates the machine from the other two. Its clients still reach it.
+   *
+   * @returns Repairs the network when it is disposed of.
+   */
   cutOff(name: string): Disposable | Promise<Disposable>;
 }

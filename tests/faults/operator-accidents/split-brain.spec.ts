@@ -1,5 +1,5 @@
-// Goal: no write leaves a cluster that has served on after a recovery, unless the operator gives it up. Method: real processes with TLS and
-// users. The two sides never run at the same time until they are to meet.
+// Goal: no write leaves a cluster that has served on after a recovery, unless the operator gives it up.
+// Method: real processes with TLS and users. The two sides never run at the same time until they are to meet.
 import { LinkedBrokers } from "../../harness/linked-brokers";
 import type { Write } from "../../harness/operator";
 import { SecuredMembers } from "../../harness/secured-members";

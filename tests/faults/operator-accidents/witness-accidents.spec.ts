@@ -1,5 +1,5 @@
-// Goal: accidents around a witness lose no acknowledged write, cause no split brain, and are reported. Method: real processes with TLS and
-// users, and a witness in a directory.
+// Goal: accidents around a witness lose no acknowledged write, cause no split brain, and are reported.
+// Method: real processes with TLS and users, and a witness in a directory.
 import { mkdirSync, readdirSync, renameSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 
@@ -27,7 +27,11 @@ function plan(store: string, options: Omit<SecuredOptions, "members"> = {}): Pro
   return SecuredMembers.plan({ ...options, members: 2, flags });
 }
 
-/** Waits until m1 leads, and either member may be lost. @returns The path of the object. */
+/**
+ * Waits until m1 leads, and either member may be lost.
+ *
+ * @returns The path of the object.
+ */
 async function settle(cluster: SecuredMembers, store: string): Promise<string> {
   await untilProtected(cluster);
   await cluster.operator.moveLeaderTo("m1");
@@ -151,7 +155,8 @@ describe("two members with a witness", () => {
   it("keep the witness on its share while the leader has not mounted it, and report that", async () => {
     await using directory = await temporaryDirectory("witness");
     const pathOf = (...parts: readonly string[]): string => join(directory.path, ...parts);
-    // One address names another place for each member: a link in its working directory, which stands for the mount.
+    // One address names another place for each member: a link in its working directory, which stands for the
+    // mount.
     await using cluster = await plan("/proc/self/cwd/mount");
     const { members, operator } = cluster;
     const [share, mount, ownDisk] = [pathOf("share"), pathOf("m1", "mount"), pathOf("own-disk")];

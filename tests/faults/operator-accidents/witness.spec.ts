@@ -1,4 +1,5 @@
-// Goal: two members with a witness survive the loss of either, and say what that costs. Method: real processes with TLS and users.
+// Goal: two members with a witness survive the loss of either, and say what that costs. Method: real
+// processes with TLS and users.
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { SecuredMembers } from "../../harness/secured-members";

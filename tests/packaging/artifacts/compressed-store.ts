@@ -1,4 +1,5 @@
-// `compressed-store DIRECTORY`: prints a hash of a store. A new store first gets rows until some lie in a level that RocksDB compresses.
+// `compressed-store DIRECTORY`: prints a hash of a store. A new store first gets rows until some lie in a
+// level that RocksDB compresses.
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -30,7 +31,10 @@ async function writeRows(directory: string): Promise<void> {
   }
 }
 
-/** RocksDB compacts in the background, and stops when it is closed. So a fast writer needs more rounds than a slow one. */
+/**
+ * RocksDB compacts in the background, and stops when it is closed. So a fast writer needs more rounds than a
+ * slow one.
+ */
 async function fill(directory: string): Promise<void> {
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     await writeRows(directory);

@@ -16,7 +16,12 @@ export class Container implements AsyncDisposable {
     return new Container(id.trim());
   }
 
-  /** Runs a program in the container. @returns Its output. @throws {Error} It failed. */
+  /**
+   * Runs a program in the container.
+   *
+   * @returns Its output.
+   * @throws {Error} It failed.
+   */
   run(...command: readonly string[]): Promise<string> {
     return succeed("docker", ["exec", this.id, ...command]);
   }

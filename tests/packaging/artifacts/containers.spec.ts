@@ -24,7 +24,8 @@ settings kv-gateway-g1 AUDIT_LOG=/var/lib/quorate/audit.log
 settings watch-fanout-f1
 settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
 
-// Goal: what isn't for npm works, too. Method: in containers that reach no network and no file of this machine but the release.
+// Goal: what isn't for npm works, too. Method: in containers that reach no network and no file of this
+// machine but the release.
 (isSkipped ? describe.skip : describe)("a release in containers", () => {
   (existsSync("/usr/bin/dpkg-deb") ? it : it.skip)(
     "has a Debian package, whose unit runs a member as its own user",

@@ -7,7 +7,9 @@ import { succeed } from "../../harness/child-process";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 import { Container } from "./container";
 
-/** What a Debian has besides its essential packages: systemd, apt, and what the package of Quorate depends on. */
+/**
+ * What a Debian has besides its essential packages: systemd, apt, and what the package of Quorate depends on.
+ */
 const PACKAGES = ["systemd", "apt", "passwd", "libstdc++6", "libatomic1", "procps"];
 const PACKAGE_DATA = "/var/lib/dpkg/info";
 /** Only for readers. */
@@ -29,8 +31,8 @@ interface InstalledPackage {
 }
 
 /**
- * Makes the image of a small Debian that systemd starts. It consists of packages of this machine, since there may be no registry, and no
- * program that was installed by other means comes along.
+ * Makes the image of a small Debian that systemd starts. It consists of packages of this machine, since there
+ * may be no registry, and no program that was installed by other means comes along.
  */
 export async function debianImage(): Promise<AsyncDisposable & { readonly tag: string }> {
   const tag = `quorate-test-debian:${process.pid}`;

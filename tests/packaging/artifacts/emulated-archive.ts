@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { install } from "./local-member";
 import { releaseFile } from "./release-files";
 
-/** The oldest processors that a release promises to run on: that of the Raspberry Pi 3, and the first with x86-64-v2. */
+/**
+ * The oldest processors that a release promises to run on: that of the Raspberry Pi 3, and the first with
+ * x86-64-v2.
+ */
 export const EMULATORS = {
   arm64: ["qemu-aarch64", "-cpu", "cortex-a53", "-L", "/usr/aarch64-linux-gnu"],
   x64: ["qemu-x86_64", "-cpu", "Nehalem"],
@@ -19,8 +22,8 @@ export interface EmulatedArchive {
 }
 
 /**
- * Unpacks an archive, and puts a script in place of each of its two native programs. The script calls the emulator by name, so the
- * kernel needs no setting for foreign programs.
+ * Unpacks an archive, and puts a script in place of each of its two native programs. The script calls the
+ * emulator by name, so the kernel needs no setting for foreign programs.
  */
 export async function emulatedArchive(
   arch: keyof typeof EMULATORS,

@@ -14,8 +14,8 @@ const hasImages = whatIsMissing() === undefined || isRequired();
 
 jest.setTimeout(BUILD_MS + WITHIN_MS);
 
-// Goal: no file of a release has the prebuilt RocksDB, with its assertions and its code under the LGPL. Method: the files are unpacked and
-// searched. The other specs here show that they run.
+// Goal: no file of a release has the prebuilt RocksDB, with its assertions and its code under the LGPL.
+// Method: the files are unpacked and searched. The other specs here show that they run.
 describe("a release has only the portable RocksDB", () => {
   it("in its archive", () =>
     expectOnlyPortable(/linux-x64\.tar\.gz$/, (file, root) => install(["tar", "-xzf", file, "-C", root])));

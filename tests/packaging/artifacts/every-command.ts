@@ -2,7 +2,10 @@
 
 interface Call {
   readonly words?: string;
-  /** Set if the cluster refuses this call, which then changes nothing. Only a cluster that was reached can say so. */
+  /**
+   * Set if the cluster refuses this call, which then changes nothing. Only a cluster that was reached can say
+   * so.
+   */
   readonly refusal?: RegExp;
   /** It runs until it is stopped, which happens after its first output. */
   readonly isEndless?: true;

@@ -4,7 +4,10 @@ import { repositoryRoot } from "../../harness/repository";
 
 const PRESENT_NATS = join(repositoryRoot, "node_modules/@nats-io/transport-node/lib/mod.js");
 
-/** A user's file that compiles with `exactOptionalPropertyTypes` only if every option of every method takes `undefined`. */
+/**
+ * A user's file that compiles with `exactOptionalPropertyTypes` only if every option of every method takes
+ * `undefined`.
+ */
 export const EXACT_OPTIONS = `
 import { connect } from ${JSON.stringify(PRESENT_NATS)};
 import * as q from "@quorate/client";

@@ -11,7 +11,8 @@ import { BUILD_MS, releaseFile, Stopwatch } from "./release-files";
 
 const PACKAGES = [/^quorate-[\d.]+\.tgz$/, /client-.*\.tgz$/, /testcontainers-.*\.tgz$/];
 
-// Goal: docs/example works for those who copy it. Method: as its README says, in an empty directory with the packages of the release.
+// Goal: docs/example works for those who copy it. Method: as its README says, in an empty directory with the
+// packages of the release.
 describe("the example of two services", () => {
   it(
     "compiles, and passes its tests",

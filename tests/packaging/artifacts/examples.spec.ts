@@ -17,9 +17,10 @@ const PAGES_MS = 300_000;
 /** What readers of `integration-tests.md` and `work-queues.md` have besides the packages of a release. */
 const TOOLS = ["jest", "@swc", ".bin/jest", "zod", "croner"];
 
-// Goal: the examples in the README and the user pages work for those who have installed the packages. Method: the packages are installed in
-// an empty directory, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and
-// TypeScript programs. Nothing of this checkout is on the path.
+// Goal: the examples in the README and the user pages work for those who have installed the packages. Method:
+// the packages are installed in an empty directory, where their `quorate dev` runs a cluster. One shell for
+// each page runs its examples in order: shell blocks, and TypeScript programs. Nothing of this checkout is on
+// the path.
 describe("the examples for users", () => {
   const names = readdirSync(join(repositoryRoot, CLIENTS)).filter((name) => name.endsWith(".md"));
   const pages = [

@@ -25,9 +25,9 @@ const PACKAGES: Readonly<Record<string, (root: string) => Promise<unknown>>> = {
   Debian: async (root) => install(["dpkg-deb", "--extract", await releaseFile(/amd64\.deb$/), root]),
 };
 
-// Goal: the page leads a new user to the four services, none of them single, and to a backup and a trace. Method: its commands run as
-// written, with the real collector that it names. They get a loopback address of their own.
-// The npm package uses the system's nats-server.
+// Goal: the page leads a new user to the four services, none of them single, and to a backup and a trace.
+// Method: its commands run as written, with the real collector that it names. They get a loopback address of
+// their own. The npm package uses the system's nats-server.
 describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", () => {
   it.each(Object.entries(PACKAGES))(
     "works with the %s package",

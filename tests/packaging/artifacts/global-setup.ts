@@ -8,8 +8,8 @@ import { whatIsMissing } from "../../faults/containers/docker-access";
 import { BUILD_MS, noteResult, offerRelease, releaseDirectory, Stopwatch } from "./release-files";
 
 /**
- * Begins to build the release, once for all specs here, unless the environment names the directory of one. The specs of other directories run
- * meanwhile, and those here wait for it.
+ * Begins to build the release, once for all specs here, unless the environment names the directory of one.
+ * The specs of other directories run meanwhile, and those here wait for it.
  */
 export default async function setUp(): Promise<void> {
   if (releaseDirectory() !== "") return;

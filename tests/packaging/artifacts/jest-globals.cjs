@@ -1,5 +1,6 @@
 "use strict";
-// Gives a bundled spec jest's functions on Node's own runner. Jest itself needs native packages, which npm installs for one architecture.
+// Gives a bundled spec jest's functions on Node's own runner. Jest itself needs native packages, which npm
+// installs for one architecture.
 const { after, afterEach, before, beforeEach, describe, it } = require("node:test");
 const { expect } = require("expect");
 const { bind } = require("jest-each");

@@ -13,7 +13,11 @@ export const CLEAN_ENVIRONMENT: NodeJS.ProcessEnv & { readonly PATH: string } = 
     .join(":"),
 };
 
-/** Runs a command that must succeed, without anything of this checkout. @returns What it has printed. */
+/**
+ * Runs a command that must succeed, without anything of this checkout.
+ *
+ * @returns What it has printed.
+ */
 export async function install(command: CommandLine, cwd?: string): Promise<string> {
   const { exitCode, stdout, stderr } = await runToEnd(command, CLEAN_ENVIRONMENT, cwd);
   if (exitCode !== 0) throw new Error(`${command.join(" ")} failed (${exitCode}):\n${stdout}${stderr}`);

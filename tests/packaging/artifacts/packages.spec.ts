@@ -71,8 +71,8 @@ const FILES = {
   "cluster.js": CLUSTER_PROGRAM,
 };
 
-// Goal: the packages work on machines that have no checkout. Method: each is installed in an empty directory, without the programs of this
-// checkout on the path.
+// Goal: the packages work on machines that have no checkout. Method: each is installed in an empty directory,
+// without the programs of this checkout on the path.
 describe("a release", () => {
   let directory: TemporaryDirectory;
 

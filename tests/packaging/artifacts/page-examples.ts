@@ -30,7 +30,11 @@ interface Project {
   readonly stepMs: number;
 }
 
-/** Runs the shell blocks and programs of a page in one shell. @throws {Error} One fails, or doesn't print what the page shows. */
+/**
+ * Runs the shell blocks and programs of a page in one shell.
+ *
+ * @throws {Error} One fails, or doesn't print what the page shows.
+ */
 export async function runExamples(text: string, { directory, node, stepMs }: Project): Promise<void> {
   await using shell = new WalkThroughShell({
     directory,
@@ -57,7 +61,10 @@ export async function runExamples(text: string, { directory, node, stepMs }: Pro
     );
   }
 
-  /** Replaces programs, which begin with an import, by shell blocks that run them. The system's Node may not know TypeScript. */
+  /**
+   * Replaces programs, which begin with an import, by shell blocks that run them. The system's Node may not
+   * know TypeScript.
+   */
   function withPrograms(page: string): string {
     let count = 0;
     return page.replaceAll(/^```ts\n(import .*?)^```$/gms, (_block, program: string) => {

@@ -27,7 +27,8 @@ async function bundleInto(program: string, entry: string): Promise<string> {
 
 jest.setTimeout(2 * WITHIN_MS);
 
-// Goal: a release runs on arm64 and on x86-64 without AVX, and its data move between them. Method: its files run under qemu-user.
+// Goal: a release runs on arm64 and on x86-64 without AVX, and its data move between them. Method: its files
+// run under qemu-user.
 describe("a release on other processors", () => {
   let directory: TemporaryDirectory;
   const archives = {} as Record<"arm64" | "x64", EmulatedArchive>;
@@ -70,7 +71,8 @@ describe("a release on other processors", () => {
     const project = join(directory.path, "npm");
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts", "--prefix", project];
     await install(["npm", "install", ...flags, await releaseFile(/^quorate-[\d.]+\.tgz$/)]);
-    rmSync(join(project, "node_modules/@nxtedition"), { recursive: true }); // as after its install script has failed
+    // As after its install script has failed.
+    rmSync(join(project, "node_modules/@nxtedition"), { recursive: true });
     await using cluster = await MemberCluster.plan({ members: 1 });
     const main = serviceMain("quorate", join(project, "node_modules/quorate"));
     const check = async (variables: NodeJS.ProcessEnv) => {

@@ -16,8 +16,8 @@ interface Manifest {
 /** The scripts that npm runs by itself. */
 const LIFECYCLE = /^(?:pre|post)?(?:install|prepare|pack|publish|publishOnly)$/;
 
-// Goal: the npm packages can be published as they are, from a release and from their directories. Method: the usual linters check the files
-// of the release, and a plain `npm pack` must choose the same files.
+// Goal: the npm packages can be published as they are, from a release and from their directories. Method: the
+// usual linters check the files of the release, and a plain `npm pack` must choose the same files.
 describe.each([
   ["quorate", ".", /^quorate-[\d.]+\.tgz$/],
   ["@quorate/client", "libs/client", /client-.*\.tgz$/],

@@ -7,11 +7,17 @@ import { eventually } from "../../harness/eventually";
 const DIRECTORY_VARIABLE = "QUORATE_RELEASE_FOLDER";
 /** Set by the global setup if the directory is its own. */
 const TEMPORARY_VARIABLE = "QUORATE_RELEASE_TEMPORARY";
-/** The file that appears when the build has ended. It contains the error of a failed build, and is empty otherwise. */
+/**
+ * The file that appears when the build has ended. It contains the error of a failed build, and is empty
+ * otherwise.
+ */
 const RESULT = "result.txt";
 const TIMES = "times.txt";
 
-/** npm copies hundreds of megabytes, and most of them are compressed twice. The first release also compiles RocksDB twice. */
+/**
+ * npm copies hundreds of megabytes, and most of them are compressed twice. The first release also compiles
+ * RocksDB twice.
+ */
 export const BUILD_MS = 60 * 60_000;
 
 export function offerRelease(directory: string): void {
@@ -23,7 +29,10 @@ export function isTemporary(): boolean {
   return process.env[TEMPORARY_VARIABLE] === "yes";
 }
 
-/** @param failure Lets every spec here fail. An error thrown by the global setup would end the specs of all other directories too. */
+/**
+ * @param failure Lets every spec here fail. An error thrown by the global setup would end the specs of all
+ *   other directories too.
+ */
 export function noteResult(failure = ""): void {
   const path = join(releaseDirectory(), RESULT);
   writeFileSync(`${path}.new`, failure);
@@ -35,14 +44,23 @@ export function releaseDirectory(): string {
   return process.env[DIRECTORY_VARIABLE] ?? "";
 }
 
-/** Waits until the global setup's build has ended. @returns Its error, or an empty string. */
+/**
+ * Waits until the global setup's build has ended.
+ *
+ * @returns Its error, or an empty string.
+ */
 export async function buildResult(): Promise<string> {
   const path = join(releaseDirectory(), RESULT);
   await eventually("the release to be built", { withinMs: BUILD_MS, everyMs: 250 }, () => existsSync(path));
   return readFileSync(path, "utf8");
 }
 
-/** Waits for the build. @returns The path of the only file whose name matches. @throws {Error} The release was not built. */
+/**
+ * Waits for the build.
+ *
+ * @returns The path of the only file whose name matches.
+ * @throws {Error} The release was not built.
+ */
 export async function releaseFile(pattern: RegExp): Promise<string> {
   const failure = isTemporary() ? await buildResult() : "";
   if (failure !== "") throw new Error(failure);

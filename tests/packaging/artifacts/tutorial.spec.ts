@@ -19,8 +19,8 @@ const page = readFileSync(join(repositoryRoot, "docs/start/three-machines.md"), 
 const isSkipped = (whatIsMissing() !== undefined && !isRequired()) || !existsSync("/usr/bin/dpkg-deb");
 
 /**
- * Starts machines with systemd, and returns a shell on the administrator's machine. They share a network without a route out, and /mnt/share.
- * The shell's `quorate` and `node` are those of the Debian package.
+ * Starts machines with systemd, and returns a shell on the administrator's machine. They share a network
+ * without a route out, and /mnt/share. The shell's `quorate` and `node` are those of the Debian package.
  */
 async function site(stack: AsyncDisposableStack, count: number) {
   const deb = await releaseFile(/amd64\.deb$/);
@@ -47,7 +47,9 @@ async function site(stack: AsyncDisposableStack, count: number) {
     scp() { local to=\${!#}; for file in "\${@:2:$#-2}"; do docker cp "$file" "\${ids[\${to:1:1}]}:/root/"; done; }
     quorate() { at 0 "$PWD/package/usr/bin/quorate" "$@"; }
     node() { at 0 "$(find "$PWD/package" -type f -name node)" "$@"; }`);
-  /** Puts a new machine at each address. It has the old one's MAC address, which the others may have cached. */
+  /**
+   * Puts a new machine at each address. It has the old one's MAC address, which the others may have cached.
+   */
   const newMachines = async () => {
     for (let n = 1; n <= count; n += 1) {
       const id = await start();
@@ -89,7 +91,10 @@ async function site(stack: AsyncDisposableStack, count: number) {
       }
     }
   };
-  /** Returns the findings of `doctor` once it knows of these subjects, and has no advice but on the disk, which other tests share. */
+  /**
+   * Returns the findings of `doctor` once it knows of these subjects, and has no advice but on the disk,
+   * which other tests share.
+   */
   const healthy = async (...subjects: string[]) => {
     let output = "";
     await eventually("doctor to have no advice", { withinMs: 120_000, everyMs: 1000 }, async () => {
@@ -102,7 +107,8 @@ async function site(stack: AsyncDisposableStack, count: number) {
   return { run, follow, healthy, loseAllDisks, tryEveryCommand };
 }
 
-// Goal: the tutorial works as it stands, and leaves nothing to advise. Method: its commands, on containers with systemd.
+// Goal: the tutorial works as it stands, and leaves nothing to advise. Method: its commands, on containers
+// with systemd.
 (isSkipped ? describe.skip : describe)("the tutorial with the Debian package", () => {
   it(
     "starts three machines, adds more, and revokes an application",

@@ -5,7 +5,8 @@ import { temporaryDirectory } from "../../harness/temporary-directory";
 import { install } from "./local-member";
 
 /**
- * Unpacks the layers of a saved image into the directory `root`. `docker load` would take the name from the image that other specs run.
+ * Unpacks the layers of a saved image into the directory `root`. `docker load` would take the name from the
+ * image that other specs run.
  *
  * @returns The configuration of the image.
  */

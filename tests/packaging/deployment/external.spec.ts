@@ -74,7 +74,11 @@ async function install(
   return running;
 }
 
-/** Runs the `broker-config` of the chart's README. @returns The Secret. */
+/**
+ * Runs the `broker-config` of the chart's README.
+ *
+ * @returns The Secret.
+ */
 async function usersSecret(out: string, flags: readonly string[]): Promise<Files> {
   const readme = readFileSync(join(chartDirectory, "README.md"), "utf8").replaceAll("\\\n", "");
   const given = /^quorate (broker-config .*)$/m.exec(readme)![1]!.replaceAll("'", "").split(/ +/);
@@ -126,8 +130,8 @@ function withChosenIds(container: PlannedContainer): PlannedContainer {
   return { ...container, command: [...command.slice(1), ...ids] };
 }
 
-// Goal: the commands, variables and files of the external topology work, also when a member loses its volume. Method: each container is
-// a process.
+// Goal: the commands, variables and files of the external topology work, also when a member loses its volume.
+// Method: each container is a process.
 describe("the external topology", () => {
   it(
     "of the compose file takes volumes that began with chosen ids, and heals a corrupt and a wiped raft-node",

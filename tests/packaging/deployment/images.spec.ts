@@ -12,8 +12,8 @@ const WITHIN_MS = 60_000;
 const IMAGES_DIRECTORY = join(repositoryRoot, "infra/images");
 const COMMANDS = ["backup-agent", "kv-gateway", "quorate", "quorate-health", "raft-node", "watch-fanout"];
 
-// Goal: the programs in the image need nothing else. Method: without Docker, the bundle runs in a directory that has no
-// node_modules above it.
+// Goal: the programs in the image need nothing else. Method: without Docker, the bundle runs in a directory
+// that has no node_modules above it.
 describe("the programs in the image", () => {
   let directory: TemporaryDirectory;
   const program = (name: string): string => join(directory.path, "programs/opt/quorate", `${name}.js`);

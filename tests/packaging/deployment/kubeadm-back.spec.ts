@@ -5,7 +5,9 @@ import { run } from "../../harness/child-process";
 import { repositoryRoot } from "../../harness/repository";
 import { temporaryDirectory } from "../../harness/temporary-directory";
 
-/** Stands in for containerd's client. No container runs, and etcdutl restores a file and notes its arguments. */
+/**
+ * Stands in for containerd's client. No container runs, and etcdutl restores a file and notes its arguments.
+ */
 const CTR = `#!/bin/bash
 case "\${*:3}" in
   "images list"*) printf 'etcd\\nquorate\\n' ;;
@@ -15,7 +17,9 @@ case "\${*:3}" in
 esac
 `;
 
-/** Lays out a control plane on which Quorate has taken over, in a directory that stands in for the machine. */
+/**
+ * Lays out a control plane on which Quorate has taken over, in a directory that stands in for the machine.
+ */
 function takenOver(root: string) {
   const write = (name: string, text = ""): void => {
     mkdirSync(dirname(join(root, name)), { recursive: true });

@@ -53,7 +53,11 @@ const nodeConfiguration = [
   { apiVersion: "kubeadm.k8s.io/v1beta4", kind: "ClusterConfiguration", kubernetesVersion: "v1.34.0" },
 ];
 
-/** As root, gives the directory to another user, as hardened nodes do. @returns The command for Node with the pod's capabilities. */
+/**
+ * As root, gives the directory to another user, as hardened nodes do.
+ *
+ * @returns The command for Node with the pod's capabilities.
+ */
 async function asInPod(dataDir: string): Promise<readonly string[]> {
   if (process.getuid?.() !== 0 || findProgram("setpriv") === undefined) return [nodeExecutable];
   await chown(dataDir, 2379, 2379);

@@ -22,7 +22,10 @@ const PORTS = ["2379", "2380", "2381", "2382", "2383", "4222", "6222", "8222"];
 const ADDRESS = new RegExp(`([\\w-]+)(?:\\.[\\w-]+)*:(${PORTS.join("|")})\\b`, "g");
 const WAIT = { withinMs: 90_000, everyMs: 200 };
 
-/** Runs containers as processes of this machine. Only their ports and mounted directories are replaced, so no image is needed. */
+/**
+ * Runs containers as processes of this machine. Only their ports and mounted directories are replaced, so no
+ * image is needed.
+ */
 export class LocalProcesses implements AsyncDisposable {
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
@@ -51,7 +54,12 @@ export class LocalProcesses implements AsyncDisposable {
     this.#start(name);
   }
 
-  /** Runs a command with the variables and files of a container. @returns What it printed. @throws {Error} It failed. */
+  /**
+   * Runs a command with the variables and files of a container.
+   *
+   * @returns What it printed.
+   * @throws {Error} It failed.
+   */
   async exec(name: string, command: readonly string[]): Promise<string> {
     const { program, args, environment } = this.#launch(name, command);
     const { exitCode, stdout, stderr } = await run(program, args, { timeoutMs: WAIT.withinMs, environment });

@@ -5,8 +5,8 @@ import { run } from "../../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../../harness/repository";
 import { temporaryDirectory, type TemporaryDirectory } from "../../harness/temporary-directory";
 
-// Goal: an installed package runs on the right Node, or says why not. Method: a copy of the scripts starts a made-up program, on a system
-// whose Node claims a version.
+// Goal: an installed package runs on the right Node, or says why not. Method: a copy of the scripts starts a
+// made-up program, on a system whose Node claims a version.
 describe("the command of an installed package", () => {
   let directory: TemporaryDirectory;
   const path = (name: string): string => join(directory.path, name);

@@ -30,7 +30,10 @@ function metricsOf(expression: string): string[] {
 }
 
 const page = (path: string): string => readFileSync(join(repositoryRoot, path), "utf8");
-/** This page is generated from the metrics that the services register, and reference-pages.spec.ts keeps it current. */
+/**
+ * This page is generated from the metrics that the services register, and reference-pages.spec.ts keeps it
+ * current.
+ */
 const shown = new Set(
   [...page("docs/reference/metrics.md").matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name),
 );

@@ -45,7 +45,8 @@ describe("what a release brings along", () => {
     const parts = readdirSync(join(repositoryRoot, "services/quorate/dist")).filter((name) =>
       name.endsWith(".part.js"),
     );
-    // A bundle names the file of each module that runs on demand. The others are samples of the rest, the last of the page.
+    // A bundle names the file of each module that runs on demand. The others are samples of the rest, the
+    // last of the page.
     const paths = parts.flatMap((part) => [
       ...read(`services/quorate/dist/${part}`).matchAll(/"node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\//g),
     ]);

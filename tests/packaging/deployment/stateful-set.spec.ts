@@ -11,7 +11,9 @@ import { TestAuthority } from "../../harness/test-authority";
 // An intermediate CA, whose root the pod doesn't get.
 const authority = new TestAuthority("kubernetes", new TestAuthority("company"));
 
-/** Asks a server that answers like an API server that is busy at first. tests/kubernetes asks the real one. */
+/**
+ * Asks a server that answers like an API server that is busy at first. tests/kubernetes asks the real one.
+ */
 async function ask(spec: object, changes: Readonly<Record<string, string>> = {}): Promise<number> {
   await using directory = await temporaryDirectory("account");
   const files = { token: "secret", namespace: "store", "ca.crt": authority.pair.cert, ...changes };

@@ -18,7 +18,10 @@ const ours = units.filter((file) => file !== "quorate-broker.service");
 
 /** Exit codes for faults that another start can't fix, such as bad options. */
 const LEFT_DOWN = [2, EXIT.dataDirectory, EXIT.fenced, EXIT.memberRemoved, EXIT.unsupportedVersion];
-/** Exit codes for faults that may be gone at the next start. The broker may reload its configuration, for example. */
+/**
+ * Exit codes for faults that may be gone at the next start. The broker may reload its configuration, for
+ * example.
+ */
 const STARTED_AGAIN = [
   EXIT.cannotListen,
   EXIT.brokerUnavailable,

@@ -1,4 +1,5 @@
-// One process of the application. It lives through all rounds, so that V8 has compiled its code, and does what its parent says.
+// One process of the application. It lives through all rounds, so that V8 has compiled its code, and does
+// what its parent says.
 import { openClient, type Address, type ApplicationClient, type CallName } from "./clients";
 
 /** Times are milliseconds since 1970, so that those of several processes can be compared. */
@@ -46,7 +47,11 @@ export class Application {
     return this.#handledAt;
   }
 
-  /** Adds one job while a worker of this process waits. @returns The time from the call of `add` to that of the handler. */
+  /**
+   * Adds one job while a worker of this process waits.
+   *
+   * @returns The time from the call of `add` to that of the handler.
+   */
   async loneJobMs(): Promise<number> {
     const startedAt = now();
     await Promise.all([new Promise<void>((resolve) => (this.#handled = resolve)), this.#client.calls.add(0)]);

@@ -1,4 +1,5 @@
-// What an application does with Quorate, with BullMQ and with a work queue of JetStream, behind one interface.
+// What an application does with Quorate, with BullMQ and with a work queue of JetStream, behind one
+// interface.
 import { createRequire } from "node:module";
 import { QuorateClient } from "@quorate/client";
 import { Queue, Worker } from "bullmq";
@@ -27,7 +28,11 @@ export type CallName = "add" | "put" | "transact on 100 keys" | "transact on one
 
 export interface ApplicationClient {
   readonly calls: Partial<Record<CallName, Call>> & { readonly add: Call };
-  /** Finishes each job when `handler` has returned. @returns What stops the worker. */
+  /**
+   * Finishes each job when `handler` has returned.
+   *
+   * @returns What stops the worker.
+   */
   readonly work: (concurrency: number, handler: () => void) => Promise<() => Promise<unknown>>;
 }
 

@@ -1,4 +1,5 @@
-// The servers of application.bench.ts. Each keeps three copies and syncs each write, and its clients need TLS and a secret.
+// The servers of application.bench.ts. Each keeps three copies and syncs each write, and its clients need TLS
+// and a secret.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -32,7 +32,9 @@ export interface Calls {
 
 /** One connection, which costs its process little for each call. */
 export interface Connection extends AsyncDisposable {
-  /** @param isUrgent Whether these calls pass others that the client hasn't sent yet. Over NATS they can't. */
+  /**
+   * @param isUrgent Whether these calls pass others that the client hasn't sent yet. Over NATS they can't.
+   */
   calls(isUrgent: boolean): Calls;
   /**
    * Watches the keys from `key` to `end`.

@@ -33,7 +33,11 @@ export function grantLease(calls: Calls): Promise<bigint> {
   );
 }
 
-/** Writes the keys of {@link keyAt}. @returns The revision of the first. */
+/**
+ * Writes the keys of {@link keyAt}.
+ *
+ * @returns The revision of the first.
+ */
 export async function fill(calls: Calls, prefix: string, keys: number, valueBytes: number): Promise<number> {
   const revisionOf = (response: Buffer): number =>
     Number(TxnResponse.decode(response).header!.revision!.toString());

@@ -22,7 +22,10 @@ export interface VictimFigures {
 /** Measures for some seconds. */
 export type Victim = (seconds: number) => Promise<VictimFigures>;
 
-/** Returns a client with small calls. They start by the clock, because one after the other would leave few samples of a long wait. */
+/**
+ * Returns a client with small calls. They start by the clock, because one after the other would leave few
+ * samples of a long wait.
+ */
 export async function prepareVictim(calls: Calls): Promise<Victim> {
   const put = putRequest(KEY, VALUE_BYTES);
   const get = rangeRequest(KEY);

@@ -16,7 +16,10 @@ const WITHIN = { withinMs: 60_000 };
 const PUTS_AROUND_KILL = 30;
 const COUNTED_PUTS = 100;
 
-/** Returns the milliseconds from the start of each put to its event, which another connection gets. They are sorted. */
+/**
+ * Returns the milliseconds from the start of each put to its event, which another connection gets. They are
+ * sorted.
+ */
 export async function watchDelays({ address }: Member, seconds: number): Promise<Float64Array> {
   await using writer = await openTarget(address);
   await using watcher = await openTarget(address);
@@ -37,8 +40,8 @@ export async function watchDelays({ address }: Member, seconds: number): Promise
 }
 
 /**
- * Kills the leader, and returns the longest time in milliseconds without an acknowledged put. The client is at a follower and starts
- * its puts at a steady pace, so neither its reconnecting nor its timeouts count.
+ * Kills the leader, and returns the longest time in milliseconds without an acknowledged put. The client is
+ * at a follower and starts its puts at a steady pace, so neither its reconnecting nor its timeouts count.
  */
 export async function failoverGap(leader: Member, follower: Member): Promise<number> {
   await using writer = await openTarget(follower.address);
@@ -68,7 +71,11 @@ export async function failoverGap(leader: Member, follower: Member): Promise<num
   }
 }
 
-/** Counts the syncs of a member for each put of a single caller. @returns Their mean, or `undefined` without strace. */
+/**
+ * Counts the syncs of a member for each put of a single caller.
+ *
+ * @returns Their mean, or `undefined` without strace.
+ */
 export async function syncsPerPut(members: readonly [Member, ...Member[]]): Promise<number | undefined> {
   const program = findProgram("strace");
   if (program === undefined) return undefined;

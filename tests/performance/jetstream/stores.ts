@@ -22,7 +22,10 @@ export interface Store {
   start(cleanUp: AsyncDisposableStack): Promise<Members>;
 }
 
-/** Returns Quorate, JetStream with both settings, and etcd if it is installed. All use TLS, and NATS clients need a secret. */
+/**
+ * Returns Quorate, JetStream with both settings, and etcd if it is installed. All use TLS, and NATS clients
+ * need a secret.
+ */
 export async function stores(): Promise<readonly Store[]> {
   const jetStream = `JetStream ${await versionOf("nats-server")}`;
   const etcd = etcdProgram();

@@ -2,7 +2,10 @@ import { rangeOf } from "./data-set";
 import type { EventCounter } from "./event-counter";
 import type { Run } from "./run";
 
-/** The same features through each interface. A caller's number chooses its member. Calls reject if they fail or their response is wrong. */
+/**
+ * The same features through each interface. A caller's number chooses its member. Calls reject if they fail
+ * or their response is wrong.
+ */
 export interface Client {
   /** Reads a key that exists. */
   get(key: string, caller: number): Promise<void>;

@@ -12,7 +12,11 @@ import type { Run } from "./run";
 
 const COMMAND_MS_MAX = 600_000;
 
-/** Runs a command that must succeed. @returns The end of its output. */
+/**
+ * Runs a command that must succeed.
+ *
+ * @returns The end of its output.
+ */
 export async function command(run: Run, words: readonly string[], input = ""): Promise<string> {
   const { exitCode, stdout, stderr } = await runProgram(...commandLine(run, words), {
     input,

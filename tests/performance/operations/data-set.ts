@@ -8,14 +8,20 @@ export const DATA_SETS = {
   large: { prefix: "/registry/configmaps/", keys: 10_000, valueBytes: 20_480 },
 } as const;
 
-/** The share of a value that all objects have in common, so that it compresses about as well as one of Kubernetes. */
+/**
+ * The share of a value that all objects have in common, so that it compresses about as well as one of
+ * Kubernetes.
+ */
 const COMMON_SHARE = 0.68;
 const TXN_PUTS_MAX = 100;
 /** Both stores refuse requests above 1.5 MiB. */
 const TXN_BYTES_MAX = 1_024_000;
 const NOISE = randomBytes(4 * 1024 * 1024);
 
-/** The objects that fill the stores. Consecutive ones are in different namespaces, so they aren't written in the order of their keys. */
+/**
+ * The objects that fill the stores. Consecutive ones are in different namespaces, so they aren't written in
+ * the order of their keys.
+ */
 export class DataSet {
   readonly prefix: string;
   readonly keys: number;

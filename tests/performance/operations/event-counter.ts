@@ -14,7 +14,11 @@ export class EventCounter {
     this.#wake?.();
   }
 
-  /** Only one caller may wait at a time. @throws {Error} The watch has failed, or has delivered more than `total`. */
+  /**
+   * Only one caller may wait at a time.
+   *
+   * @throws {Error} The watch has failed, or has delivered more than `total`.
+   */
   async until(total: number): Promise<void> {
     while (this.#count < total) {
       if (this.#failure !== undefined) throw this.#failure;

@@ -43,7 +43,10 @@ export const LEASE_SECONDS = 36_000;
 const PROBE_KEY = Buffer.from("probe");
 let leases = 0;
 
-/** etcd's API over lean connections. A caller's number chooses its connection, and so its member. Calls reject if they fail. */
+/**
+ * etcd's API over lean connections. A caller's number chooses its connection, and so its member. Calls reject
+ * if they fail.
+ */
 export class GrpcCalls implements Disposable {
   #connections: readonly GrpcConnection[] = [];
 
@@ -99,7 +102,11 @@ export class GrpcCalls implements Disposable {
     return (await this.range({ key: PROBE_KEY }, caller)).revision;
   }
 
-  /** Reads a range page by page, all at one revision. @returns The number of keys. */
+  /**
+   * Reads a range page by page, all at one revision.
+   *
+   * @returns The number of keys.
+   */
   async list(request: RangeRequest, caller = 0): Promise<number> {
     let page = await this.range(request, caller);
     const revision = request.revision ?? page.revision;
@@ -132,7 +139,11 @@ export class GrpcCalls implements Disposable {
     );
   }
 
-  /** Commits a transaction whose compares must hold. @returns The number of keys that it has read. */
+  /**
+   * Commits a transaction whose compares must hold.
+   *
+   * @returns The number of keys that it has read.
+   */
   async txn(request: TxnRequest, caller = 0): Promise<number> {
     const read = (response: Buffer): number | undefined =>
       lastField(response, 2) === 1 ? countFields(response, KEYS_OF_TXN) : undefined;
@@ -231,7 +242,11 @@ export class GrpcCalls implements Disposable {
     );
   }
 
-  /** Creates watchers on one new stream, and resolves when all are in place. @returns The counter of their events. */
+  /**
+   * Creates watchers on one new stream, and resolves when all are in place.
+   *
+   * @returns The counter of their events.
+   */
   async watch(
     requests: readonly WatchCreateRequest[],
     caller = 0,

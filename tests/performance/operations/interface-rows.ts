@@ -1,4 +1,5 @@
-// The features that etcd has too, through each interface but gRPC. etcd is called through its most similar interface.
+// The features that etcd has too, through each interface but gRPC. etcd is called through its most similar
+// interface.
 import { equal } from "node:assert/strict";
 
 import { grpcClient, type Client, type OpenClient } from "./client";
@@ -111,7 +112,9 @@ function featureRows({ name, load, open }: Interface, { data, calls }: Scale): R
   ];
 }
 
-/** The events are written through gRPC, in few transactions, so that their delivery takes most of the time. */
+/**
+ * The events are written through gRPC, in few transactions, so that their delivery takes most of the time.
+ */
 async function prepareWatch(client: Client, run: Run, count: number): Promise<Job> {
   const value = Buffer.from(VALUE);
   const events = new EventCounter();

@@ -57,8 +57,9 @@ function stall(cause: string, prepare: Prepare): Row {
 }
 
 /**
- * Makes a percentile of the latency of puts the figure of a job. The puts start by the clock, because one after the other would leave
- * few samples of a long wait. They go to the job's member, over another connection.
+ * Makes a percentile of the latency of puts the figure of a job. The puts start by the clock, because one
+ * after the other would leave few samples of a long wait. They go to the job's member, over another
+ * connection.
  */
 function putLatency(share: number, prepare: Prepare): Prepare {
   return async (run) => {

@@ -27,7 +27,8 @@ export interface Outcome {
 const QUIET = { cores: 0.45, stepMs: 100 };
 
 /**
- * Measures a row in all stores. They take turns, and every second round runs backwards, because the speed of a machine drifts.
+ * Measures a row in all stores. They take turns, and every second round runs backwards, because the speed of
+ * a machine drifts.
  *
  * @param stores This build comes first.
  * @returns The outcomes in the order of the stores. The row's rival takes the place of etcd.

@@ -1,4 +1,5 @@
-// Work queues, `undelete` and the web UI. Where etcd lacks the feature, the rival is the fastest other way to do the job in Quorate.
+// Work queues, `undelete` and the web UI. Where etcd lacks the feature, the rival is the fastest other way to
+// do the job in Quorate.
 import { equal, ok } from "node:assert/strict";
 
 import type { Queue } from "@quorate/client";

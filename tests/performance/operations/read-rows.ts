@@ -1,4 +1,5 @@
-// Reads through gRPC. They come first, because some of them count on objects that haven't changed since the fill.
+// Reads through gRPC. They come first, because some of them count on objects that haven't changed since the
+// fill.
 import { equal, notEqual } from "node:assert/strict";
 
 import { etcdserverpb } from "@quorate/protocol";

@@ -1,7 +1,10 @@
 import type { DataSet } from "./data-set";
 import type { Run } from "./run";
 
-/** What is timed. It rejects if a response is wrong. If it returns milliseconds, they are the row's figure in place of its duration. */
+/**
+ * What is timed. It rejects if a response is wrong. If it returns milliseconds, they are the row's figure in
+ * place of its duration.
+ */
 export type Job = () => Promise<number | void>;
 
 /** Does the part of a measurement that isn't timed. */
@@ -13,7 +16,10 @@ export interface Row {
   readonly prepare: Prepare;
   /** Runs once in each store, before the row's first round. */
   readonly setUp?: (run: Run) => Promise<void>;
-  /** For a feature that etcd lacks: another way to do the job in this build of Quorate, which takes etcd's place. */
+  /**
+   * For a feature that etcd lacks: another way to do the job in this build of Quorate, which takes etcd's
+   * place.
+   */
   readonly rival?: { readonly name: string; readonly prepare: Prepare };
   /** One of the basic requests of etcd's API, which have a geometric mean of their own. */
   readonly isBasic?: boolean;

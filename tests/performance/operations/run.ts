@@ -5,8 +5,8 @@ import type { Store } from "./store";
 let prefixes = 0;
 
 /**
- * The clients of one measurement in one store. Each measurement has its own connections, so that its watchers end with it, and so does
- * its load after a timeout.
+ * The clients of one measurement in one store. Each measurement has its own connections, so that its watchers
+ * end with it, and so does its load after a timeout.
  */
 export class Run implements AsyncDisposable {
   /** A prefix that no other run uses. */
@@ -31,7 +31,10 @@ export class Run implements AsyncDisposable {
     return this.#ended.signal;
   }
 
-  /** Connects to all members. In every store, a single client calls the leader in round 0, and the followers in the next rounds. */
+  /**
+   * Connects to all members. In every store, a single client calls the leader in round 0, and the followers
+   * in the next rounds.
+   */
   async connect(round: number): Promise<void> {
     const all = this.store.members;
     const leads = await Promise.all(all.map(({ address }) => GrpcCalls.isLeader(address)));

@@ -65,8 +65,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Kills all members and starts them again. In a graceful shutdown the leader would wait seconds for a successor. The kernel keeps
-   * their files in its page cache.
+   * Kills all members and starts them again. In a graceful shutdown the leader would wait seconds for a
+   * successor. The kernel keeps their files in its page cache.
    */
   async restart(): Promise<void> {
     await Promise.all(

@@ -1,4 +1,5 @@
-// Writes, watches, leases and locks through gRPC, and the reads that depend on them. Compactions come late, because they end the history.
+// Writes, watches, leases and locks through gRPC, and the reads that depend on them. Compactions come late,
+// because they end the history.
 import { equal } from "node:assert/strict";
 
 import { noise, rangeOf, type DataSet } from "./data-set";

@@ -8,7 +8,10 @@ jest.mock("node:zlib", () =>
     .instantZlib(jest.requireActual("node:zlib")),
 );
 
-/** Seeds with chosen accidents. Each must reach the check that it names, and together they catch the mutants of the suite "backups". */
+/**
+ * Seeds with chosen accidents. Each must reach the check that it names, and together they catch the mutants
+ * of the suite "backups".
+ */
 const FOCUSED_SEEDS: readonly (readonly [seed: number, reaches: string, focus: readonly AccidentKind[]])[] = [
   [3, "a restore asks for the history", ["another cluster of the name begins", "the load changes"]],
   [1, "a restore asks for the history", ["the disk is emptied"]],

@@ -21,7 +21,10 @@ export function bootstrapCluster(
   addSite(world, timeline);
 }
 
-/** Returns the cluster id of `other` if it can be repeated, and otherwise a new one. Flags can repeat a cluster id, but not the random id of a recovery, which therefore has no nonce. */
+/**
+ * Returns the cluster id of `other` if it can be repeated, and otherwise a new one. Flags can repeat a
+ * cluster id, but not the random id of a recovery, which therefore has no nonce.
+ */
 function reuseOrCreateClusterId(world: World<Site>, other: Lineage | undefined): bigint {
   return other?.mark === undefined ? BigInt(0xc00 + world.nextId()) : other.clusterId;
 }
@@ -67,7 +70,10 @@ function compact(world: World<Site>, timeline: ClusterTimeline): void {
   );
 }
 
-/** Restarts the members of a site with other data. The agents keep running, are killed and restarted with the members, or restart within their processes, as they do when they see another cluster. */
+/**
+ * Restarts the members of a site with other data. The agents keep running, are killed and restarted with the
+ * members, or restart within their processes, as they do when they see another cluster.
+ */
 function replaceData(world: World<Site>, site: Site, timeline: ClusterTimeline): void {
   const { prng } = world;
   const { lineage } = site.timeline;

@@ -1,5 +1,6 @@
 /**
- * Checks that a command which exits with 0 has restored the right data: with any key, in any directory, and whatever the clocks did.
+ * Checks that a command which exits with 0 has restored the right data: with any key, in any directory, and
+ * whatever the clocks did.
  *
  * The only exceptions are cases that the product can't know about. Each has a comment.
  */
@@ -11,7 +12,10 @@ import { isSameData, type ClusterTimeline } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** A backup's timestamp is taken when the members' responses have arrived, so the backup may lack a write from this long before it. */
+/**
+ * A backup's timestamp is taken when the members' responses have arrived, so the backup may lack a write from
+ * this long before it.
+ */
 const RESPONSE_DELAY_MS = 2 * SECOND;
 /** The precision of a point-in-time restore, as the manual states it. */
 const PRECISION_MS = 2 * SECOND;
@@ -40,7 +44,8 @@ async function findMismatch(
 ): Promise<string | undefined> {
   const { backups } = operator.world.ledger;
   if (typeof target === "object" && "backup" in target) {
-    // An id that the ledger doesn't know comes from a suggestion in a refusal, and is checked against that suggestion.
+    // An id that the ledger doesn't know comes from a suggestion in a refusal, and is checked against that
+    // suggestion.
     const state = backups.get(target.backup)?.state ?? restored;
     return isSameData(restored, state) ? undefined : "the state is not that of the backup";
   }
@@ -57,7 +62,8 @@ async function findMismatch(
         ? findConcurrentCluster(operator.world, timeline, histories)
         : undefined;
     if (rival !== undefined) return `${rival.name} ran at the same time`;
-    // A time before the first backup of a history may mean the history that it replaced. If no history was chosen, any that ran at that time is right.
+    // A time before the first backup of a history may mean the history that it replaced. If no history was
+    // chosen, any that ran at that time is right.
     const isOwn = historyBackups.some(
       ({ state, manifest }) => state.timeline === timeline && manifest.createdAt <= target.time,
     );
@@ -101,13 +107,15 @@ async function findEvidenceOfLaterState(
   const readable = find(
     [...manifests, ...problems.filter(({ unverified }) => unverified)].map(({ id }) => id),
   );
-  // A lost manifest looks like one that was never written. If the running agent knows no such backup, nothing tells them apart.
+  // A lost manifest looks like one that was never written. If the running agent knows no such backup, nothing
+  // tells them apart.
   const knownByIdOnly = find([...problems.map(({ id }) => id), ...(means.status?.last ? [] : unfinished)]);
   const isMissed = ({ state }: TrueBackup): boolean =>
     state.index > restored.plan.point.index && !isSameData(state, restored);
   const isOwn = ({ state, rollbacks }: TrueBackup): boolean =>
     state.timeline === timeline && rollbacks === own.rollbacks;
-  // Only the id of such a backup is left. If the clock was set back, the time in the id hides that the backup is later, and its revision may belong to another history.
+  // Only the id of such a backup is left. If the clock was set back, the time in the id hides that the backup
+  // is later, and its revision may belong to another history.
   const isRecognizablyLater = ({ manifest }: TrueBackup): boolean =>
     manifest.createdAt >= restored.plan.point.createdAt ||
     manifests.every(({ revision }) => revision < manifest.revision);

@@ -1,4 +1,6 @@
-/** Checks that agents detect every rollback, report no false one, and make no full backup without a reason. */
+/**
+ * Checks that agents detect every rollback, report no false one, and make no full backup without a reason.
+ */
 import { isSameCluster } from "@quorate/lineage";
 import type { AgentView } from "./participants";
 import type { TrueBackup } from "./ledger";
@@ -35,7 +37,10 @@ export function checkRollbackWarning(world: World, { name, site: { timelines } }
   if (!isTrue) world.report(`${name} reports a rollback that has not happened`);
 }
 
-/** Checks that, without recent faults, two full backups of a cluster fall in different periods of its schedule. */
+/**
+ * Checks that, without recent faults, two full backups of a cluster fall in different periods of its
+ * schedule.
+ */
 export function checkFullBackup(world: World, { settings }: AgentView, backup: TrueBackup): void {
   const periodOf = ({ manifest }: TrueBackup): number =>
     Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));

@@ -1,4 +1,7 @@
-/** The ground truth about backups: what each really contains, and which can be restored. It shares no code with the product's search for chains. */
+/**
+ * The ground truth about backups: what each really contains, and which can be restored. It shares no code
+ * with the product's search for chains.
+ */
 import { decodeManifest, parseBackupName, type BackupKey, type Manifest } from "@quorate/backup";
 import type { AgentView } from "./participants";
 import { directoryOf, type Target } from "./target";
@@ -138,7 +141,10 @@ export function findRestorable(backups: readonly TrueBackup[]): Set<TrueBackup> 
   return new Set(restorable.values());
 }
 
-/** Whether another of `backups` has all log entries of this segment. Of two with the same entries, the lower id counts. */
+/**
+ * Whether another of `backups` has all log entries of this segment. Of two with the same entries, the lower
+ * id counts.
+ */
 export function isMerged({ manifest: segment }: TrueBackup, backups: readonly TrueBackup[]): boolean {
   const { stream: own } = segment;
   if (own === undefined || segment.kind === "full") return false;

@@ -9,7 +9,10 @@ import type { World } from "./world";
 /** Checks what an agent does, at the moment at which it does it. */
 export class Observer implements AgentObserver {
   readonly #retention: RetentionChecks;
-  /** For each backup, the agents that may delete its data while it has no manifest: its writer, and those that removed its manifest. */
+  /**
+   * For each backup, the agents that may delete its data while it has no manifest: its writer, and those that
+   * removed its manifest.
+   */
   readonly #owners = new Map<string, Set<AgentView>>();
   readonly #extraFullBackupCounts = new Map<AgentView, number>();
 

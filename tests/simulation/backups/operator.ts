@@ -1,4 +1,7 @@
-/** The operator's commands, made of the product's own parts. Only the flags, the output and the restore into RocksDB are left out. */
+/**
+ * The operator's commands, made of the product's own parts. Only the flags, the output and the restore into
+ * RocksDB are left out.
+ */
 import {
   BackupRepository,
   isExpectedBackupError,
@@ -49,7 +52,10 @@ const NO_WAIT: Clock = {
   },
 };
 
-/** Most of a command's time goes into its listing. So the commands of one moment share one, which has all marks. */
+/**
+ * Most of a command's time goes into its listing. So the commands of one moment share one, which has all
+ * marks.
+ */
 class ListedOnce extends BackupRepository {
   #listing: Promise<ListedTarget> | undefined;
 

@@ -16,7 +16,8 @@ const MERGED_MS = 30 * SECOND;
 export function checkDeletion(world: World, agent: AgentView, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
   const { id, part } = parseBackupName(name) ?? {};
-  // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore shows it.
+  // The marker blobs in a directory of segments contain no data. If they are deleted too early, a restore
+  // shows it.
   if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
   if (target.blobs.has(`${directoryOf(name)}/manifest`))
@@ -43,7 +44,8 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
   }
   world.count("a backup is removed");
   backup.isExpired = usable.includes(backup);
-  // The segments of an expired backup will be removed, and so will a merge of expired segments. They only wait for a later round.
+  // The segments of an expired backup will be removed, and so will a merge of expired segments. They only
+  // wait for a later round.
   const expired = [...world.ledger.backups.values()].filter(({ isExpired }) => isExpired);
   const isLeftOver = (other: TrueBackup): boolean =>
     isMerged(other, [...usable, ...expired]) || expired.some((segment) => endsWithSegment(other, segment));
@@ -59,7 +61,8 @@ function checkRemoval(world: World, agent: AgentView, backup: TrueBackup): void 
   const after = findRestorable(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
-    // The target has no locks. If this breaks a backup that another agent has just added, that agent must handle it like any other loss.
+    // The target has no locks. If this breaks a backup that another agent has just added, that agent must
+    // handle it like any other loss.
     if (other.agentId !== agent.id && other.completedAt >= access.listedAt) {
       world.corruptAt = world.lastAccidentAt = now;
       continue;

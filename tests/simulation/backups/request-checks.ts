@@ -1,4 +1,6 @@
-/** If `quorate backup now` exits with 0, its backup holds every write that was acknowledged before it began. */
+/**
+ * If `quorate backup now` exits with 0, its backup holds every write that was acknowledged before it began.
+ */
 import type { BackupNotice } from "@quorate/backup-agent";
 import type { SiteView } from "./participants";
 import { isSameData, type State } from "./truth";

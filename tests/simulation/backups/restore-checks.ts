@@ -1,4 +1,7 @@
-/** Runs the operator's commands. Each must restore the right data, each refusal needs a reason, and each alternative that a refusal prints must work. */
+/**
+ * Runs the operator's commands. Each must restore the right data, each refusal needs a reason, and each
+ * alternative that a refusal prints must work.
+ */
 import {
   requestForPlan,
   HistoryChoiceError,
@@ -128,7 +131,9 @@ function timeNear({ world }: Operator): number {
   return near + randomInteger(prng, -60, 60) * randomPick(prng, [SECOND / 10, SECOND]);
 }
 
-/** Checks that, with the right key and directory, a corrupt blob prevents only the restores that depend on it. */
+/**
+ * Checks that, with the right key and directory, a corrupt blob prevents only the restores that depend on it.
+ */
 async function checkAvailable(operator: Operator): Promise<void> {
   const { ledger, checkPrng: prng } = operator.world;
   const { histories } = await operator.repository.list();

@@ -8,7 +8,10 @@ import type { World } from "./world";
 /** How long an agent may take to remove expired backups. It tries to free space once a minute. */
 const REMOVAL_MS = 90 * SECOND;
 
-/** Checks that, in an intact target with one history, an agent removes what its retention policy drops, and nothing else. */
+/**
+ * Checks that, in an intact target with one history, an agent removes what its retention policy drops, and
+ * nothing else.
+ */
 export class RetentionChecks {
   readonly #waiting = new Set<AgentView>();
   /** What each agent's policy has dropped at some time. */

@@ -1,4 +1,7 @@
-/** Turns a true state into the rows that a member sends, and the rows of a chain back into the data with which a restore ends. */
+/**
+ * Turns a true state into the rows that a member sends, and the rows of a chain back into the data with which
+ * a restore ends.
+ */
 import { encodeAuth, NO_AUTH } from "@quorate/auth";
 import { readUint32, readUint64, utf8, writeUint32, writeUint64 } from "@quorate/base";
 import type { StateRestoreRequest } from "@quorate/restore";

@@ -35,7 +35,8 @@ export const KEY_ACCIDENTS = {
 } satisfies Record<string, Accident>;
 
 export const DIRECTORY_ACCIDENTS = {
-  // The world's target becomes the empty directory of the next machine. To other sites, that is a loss of all backups.
+  // The world's target becomes the empty directory of the next machine. To other sites, that is a loss of all
+  // backups.
   "the agent moves to a machine with a directory of its own": (world, site) => {
     const stale = new Target(() => world.date());
     for (const [name, blob] of world.target.blobs) stale.blobs.set(name, blob);
@@ -48,7 +49,8 @@ export const DIRECTORY_ACCIDENTS = {
   },
   "the share is not mounted": async (world, site) => {
     const { prng, time } = world;
-    // An empty mount point looks like a new target, unless that machine has reported to the members that it has seen backups there.
+    // An empty mount point looks like a new target, unless that machine has reported to the members that it
+    // has seen backups there.
     const isKnown = (machine: number): boolean =>
       site.memory.targets.some(({ host }) => host === `${site.name}-machine${machine}`);
     if (![site.firstMachine, ...[...site.agents].map(({ machine }) => machine)].every(isKnown)) return;

@@ -1,4 +1,5 @@
-// npm run simulate:backups: runs seeds of the backup simulation. The exit code is 1 if a seed broke a rule (but see `failsRun`).
+// npm run simulate:backups: runs seeds of the backup simulation. The exit code is 1 if a seed broke a rule
+// (but see `failsRun`).
 import "./instant-compression";
 import { inspect } from "node:util";
 import { Command } from "commander";

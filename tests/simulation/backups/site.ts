@@ -34,7 +34,10 @@ export class Site implements MemberViews, SiteView {
   writeChance: number;
   /** The chance of a change of users or quotas in each second. */
   readonly accessChance: number;
-  /** What the first member remembers of the backups. `reportedBackup` is the id of the last one that an agent has reported to it. */
+  /**
+   * What the first member remembers of the backups. `reportedBackup` is the id of the last one that an agent
+   * has reported to it.
+   */
   knownBackups: readonly KnownBackups[] = [];
   reportedBackup: string | undefined;
   /** Its agents run on the machine of this number, and on the next one. */
@@ -48,7 +51,10 @@ export class Site implements MemberViews, SiteView {
   /** The state at which all members are while they replay their logs. */
   replaying: State | undefined;
   #clockErrorMs = 0;
-  /** Set while the agents reach no member, or only one that has stopped at `state`. The others take writes meanwhile. */
+  /**
+   * Set while the agents reach no member, or only one that has stopped at `state`. The others take writes
+   * meanwhile.
+   */
   partition: { readonly at: number; readonly state: State | undefined } | undefined;
   /** When the last partition or replay began and ended. */
   lastPartition = { from: -Infinity, to: -Infinity };

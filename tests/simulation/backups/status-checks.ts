@@ -1,4 +1,7 @@
-/** Checks that, whenever the status is ok, a restore gives the right data, and that a healthy cluster with a healthy target becomes ok. */
+/**
+ * Checks that, whenever the status is ok, a restore gives the right data, and that a healthy cluster with a
+ * healthy target becomes ok.
+ */
 import { requestForPlan, HistoryChoiceError, parseBackupId, PointUnavailableError } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { describe, type Operator, type Outcome, type Restored } from "./operator";
@@ -10,7 +13,10 @@ import type { World } from "./world";
 
 /** The manual's time for noticing the loss of the leader, or of all members. */
 const LEADER_LOSS_DETECTION_MS = 10 * SECOND;
-/** An agent polls the members once a second, and waits for their responses. A write may be missing from the lag for this long. */
+/**
+ * An agent polls the members once a second, and waits for their responses. A write may be missing from the
+ * lag for this long.
+ */
 const POLL_DELAY_MS = 2 * SECOND;
 /** A request that is retried for so long must have been reported. */
 const STALL_MS = 15 * SECOND;
@@ -95,7 +101,11 @@ async function checkOkGuarantee(operator: Operator, site: Site, status: AgentSta
     );
 }
 
-/** Restores the newest state. A lost or unreadable manifest can't be assigned to a history. If it may be a later backup, the restore refuses and only suggests the newest state, and this function follows that suggestion. */
+/**
+ * Restores the newest state. A lost or unreadable manifest can't be assigned to a history. If it may be a
+ * later backup, the restore refuses and only suggests the newest state, and this function follows that
+ * suggestion.
+ */
 async function restoreNewest(operator: Operator, history: string | undefined): Promise<Outcome> {
   const outcome = await operator.restore({ target: "newest", history });
   const offer = outcome instanceof PointUnavailableError ? outcome.alternatives.at(-1) : undefined;
@@ -115,7 +125,10 @@ async function restoreNewest(operator: Operator, history: string | undefined): P
     : outcome;
 }
 
-/** Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup only from its date, so it misses the time by which the clock has been set back since. */
+/**
+ * Returns the part of a backup's age that the lag omits. An agent knows the age of an earlier agent's backup
+ * only from its date, so it misses the time by which the clock has been set back since.
+ */
 function hiddenAgeMs({ ledger }: World, site: Site, { active }: AgentStatus, { plan }: Restored): number {
   const { agentId: maker, clockErrorMs } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
   return maker === active.id ? 0 : Math.max(0, clockErrorMs - site.clockErrorMs);

@@ -30,7 +30,10 @@ export class TargetAccess implements BlobStore {
   /** When each request that is being retried began. */
   readonly retried = new Set<{ readonly at: number }>();
 
-  /** A listing of the cluster takes several requests. `waiting` has the prefixes of those that are still to come. */
+  /**
+   * A listing of the cluster takes several requests. `waiting` has the prefixes of those that are still to
+   * come.
+   */
   #listing = { at: -Infinity, waiting: new Set<string>() };
 
   constructor(private readonly dependencies: TargetAccessDependencies) {

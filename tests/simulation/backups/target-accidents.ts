@@ -10,7 +10,10 @@ import { Violation } from "./violation";
 import { SECOND } from "./times";
 import type { World } from "./world";
 
-/** Returns an accident that applies `fault` to a random blob. It prefers those of the newest backups and of full backups, which matter most. */
+/**
+ * Returns an accident that applies `fault` to a random blob. It prefers those of the newest backups and of
+ * full backups, which matter most.
+ */
 function onRandomBlob(fault: (world: World, name: string) => void): Accident {
   return (world) => {
     const names = [...world.target.blobs.keys()];

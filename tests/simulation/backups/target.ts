@@ -15,7 +15,10 @@ export interface Blob {
   readonly rottedAt?: number;
 }
 
-/** The in-memory backup target that all clusters share, with its injected faults. Its requests take no time: `target-access.ts` adds the latency for the agents. */
+/**
+ * The in-memory backup target that all clusters share, with its injected faults. Its requests take no time:
+ * `target-access.ts` adds the latency for the agents.
+ */
 export class Target implements BlobStore {
   readonly location = "the target";
   readonly blobs = new Map<string, Blob>();

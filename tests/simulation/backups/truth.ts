@@ -1,4 +1,7 @@
-/** The ground truth: what the clusters have really written. The agents never see these objects, only the rows that `rows.ts` makes of them. */
+/**
+ * The ground truth: what the clusters have really written. The agents never see these objects, only the rows
+ * that `rows.ts` makes of them.
+ */
 import { isSameCluster, type Lineage } from "@quorate/lineage";
 
 /** One revision. No two writes are alike, so a write stands for all keys at that revision. */
@@ -8,13 +11,18 @@ export interface Write {
   readonly before: Write | undefined;
   /** The simulated time of the write, in milliseconds, without skipped time. */
   readonly at: number;
-  /** False for the empty store, and for the jump of the revision with which a recovery or a restore begins. */
+  /**
+   * False for the empty store, and for the jump of the revision with which a recovery or a restore begins.
+   */
   readonly hasEvent: boolean;
 }
 
 export const EMPTY_STORE_WRITE: Write = { id: 0, revision: 1, before: undefined, at: 0, hasEvent: false };
 
-/** Users, roles and quotas, which change without a new revision. Each change gets a new number; 0: there have never been any. */
+/**
+ * Users, roles and quotas, which change without a new revision. Each change gets a new number; 0: there have
+ * never been any.
+ */
 export interface TrueAccess {
   readonly users: number;
   readonly quota: number;
@@ -37,7 +45,10 @@ export interface State extends Data {
   readonly compactRevision: number;
 }
 
-/** The data of a cluster from its bootstrap, rollback, recovery or restore on, like a timeline in PostgreSQL. The backups of one timeline must form one history. */
+/**
+ * The data of a cluster from its bootstrap, rollback, recovery or restore on, like a timeline in PostgreSQL.
+ * The backups of one timeline must form one history.
+ */
 export class ClusterTimeline {
   state: State;
   /** Its states, with what its clock showed when each began. A jump of the clock repeats a state. */

@@ -21,7 +21,10 @@ const FIRST_DATE = Date.UTC(2026, 10, 23, 12);
 /** The state of one seed of the backup simulation: the clusters, their target, and time. */
 export class World<Site extends SiteView = SiteView> {
   readonly prng: Prng;
-  /** The random stream for the choices of checks. It is separate, so that a new check doesn't change what happens in a seed. */
+  /**
+   * The random stream for the choices of checks. It is separate, so that a new check doesn't change what
+   * happens in a seed.
+   */
   readonly checkPrng: Prng;
   /** The simulated time without skipped time. It is also the monotonic clock of all agents. */
   readonly time = new VirtualTime();
@@ -64,7 +67,8 @@ export class World<Site extends SiteView = SiteView> {
         if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.timeline);
       for (const site of this.sites)
         if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.timeline);
-      // No listing shows bit rot. So for the agents it always counts as fresh corruption that they have not listed yet.
+      // No listing shows bit rot. So for the agents it always counts as fresh corruption that they have not
+      // listed yet.
       if (this.ledger.hasBitRot(this.target)) this.corruptAt = this.time.now();
     });
   }
@@ -123,13 +127,20 @@ export class World<Site extends SiteView = SiteView> {
     this.print?.(`${(this.time.now() / SECOND).toFixed(1).padStart(7)} ${line}`, details);
   }
 
-  /** Records a violation, which `advance` then throws. It is for checks that run inside an agent's calls, where the agent would catch an exception. */
+  /**
+   * Records a violation, which `advance` then throws. It is for checks that run inside an agent's calls,
+   * where the agent would catch an exception.
+   */
   report(violation: string): void {
     this.trace(`VIOLATION: ${violation}`);
     this.#violation ??= new Violation(violation);
   }
 
-  /** Runs the timers one by one, each with all promises that it settles. @throws {Violation} */
+  /**
+   * Runs the timers one by one, each with all promises that it settles.
+   *
+   * @throws {Violation}
+   */
   async advance(ms: number): Promise<void> {
     const end = { isReached: false };
     // The second timer comes after the messages that are sent at that very time.

@@ -21,7 +21,10 @@ export const COUNTERS = "counters/";
 const KEY_COUNT = 50;
 const TICK_MS = 250;
 
-/** A program with the real client library. It begins calls at a fixed rate, whether or not the earlier ones have ended. */
+/**
+ * A program with the real client library. It begins calls at a fixed rate, whether or not the earlier ones
+ * have ended.
+ */
 export class Application {
   readonly client: QuorateClient;
   readonly events: Change[] = [];
@@ -36,7 +39,10 @@ export class Application {
   readonly waitingCalls = new Set<{ readonly since: number; readonly isContended: boolean }>();
   /** When the last call failed. A transaction that was aborted after too many conflicts doesn't count. */
   failedAt = -Infinity;
-  /** Counts the requests beyond first attempts: repeated calls in batches, and all requests that are no batches. */
+  /**
+   * Counts the requests beyond first attempts: repeated calls in batches, and all requests that are no
+   * batches.
+   */
   extraRequests = 0;
   /** Counts the probes, which no service sees. */
   probes = 0;

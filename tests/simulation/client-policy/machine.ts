@@ -95,7 +95,10 @@ export class Machine {
     void this.#gateway.serveNats();
   }
 
-  /** Its services also listen below the machine's name, so that a client's broker can choose the member of a queue group. */
+  /**
+   * Its services also listen below the machine's name, so that a client's broker can choose the member of a
+   * queue group.
+   */
   #connect(service: Exclude<Service, "raft-node">): Transport {
     const transport = this.#processes[service].wrapTransport(
       this.cluster.network.connect(this.nameOf(service)),

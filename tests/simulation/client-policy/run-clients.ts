@@ -34,7 +34,10 @@ const LATENCY_MS_MAX = 1000;
 const FAULTS_PER_SEED = 3;
 const STALLED_CALLS = 200;
 const WRITES_RESUME_MS = 3000;
-/** The extra requests that a client may send in each second of a stall: health checks, the heartbeats and opens of two watches, lease renewals, and the trial requests of its concurrency limiters. */
+/**
+ * The extra requests that a client may send in each second of a stall: health checks, the heartbeats and
+ * opens of two watches, lease renewals, and the trial requests of its concurrency limiters.
+ */
 const EXTRA_REQUESTS_MAX = 15;
 /** The probes that a client may send in each second of a stall, for all subjects and brokers together. */
 const PROBES_MAX = 40;
@@ -128,7 +131,10 @@ class ClientRun {
     await this.#settled(Promise.all(leases.map((lease) => lease.revoke())));
   }
 
-  /** Injects a fault into one service. Each client must soon work as if nothing had happened, although the fault goes on. */
+  /**
+   * Injects a fault into one service. Each client must soon work as if nothing had happened, although the
+   * fault goes on.
+   */
   async #injectServiceFault(fault: (typeof SERVICE_FAULTS)[number]): Promise<{ mayCostLeases: false }> {
     const { world } = this;
     const machine = randomPick(world.prng, world.machines);

@@ -23,12 +23,18 @@ interface Connection extends Endpoint {
   readonly transport: Transport;
 }
 
-/** The machines of one seed, and their brokers. A client can dial every broker, but reaches only what its broker reaches. */
+/**
+ * The machines of one seed, and their brokers. A client can dial every broker, but reaches only what its
+ * broker reaches.
+ */
 export class World {
   readonly prng: Prng;
   readonly cluster: SmallCluster;
   readonly machines: readonly Machine[];
-  /** True if each service is a process of its own. A broker then gives a request to any member of a queue group. */
+  /**
+   * True if each service is a process of its own. A broker then gives a request to any member of a queue
+   * group.
+   */
   readonly hasSeparateServices: boolean;
   /** The trace of all that has happened, for the report of a failure. */
   readonly traceLines: string[] = [];
@@ -84,7 +90,11 @@ export class World {
     await this.until(() => false, ms);
   }
 
-  /** Machines reach each other only if they are on the same side. @returns The function that ends the partition. */
+  /**
+   * Machines reach each other only if they are on the same side.
+   *
+   * @returns The function that ends the partition.
+   */
   partition(sideOf: (machine: Machine) => unknown, noticedAfterMs: number): () => void {
     const set = (sides: typeof sideOf, isNoticed: boolean): void => {
       this.#sideOf = sides;
@@ -157,7 +167,10 @@ export class World {
     return Object.assign(transport, { broker });
   }
 
-  /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
+  /**
+   * A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group
+   * gets them.
+   */
   #route(home: Machine, subject: string): string {
     const isServedLocally =
       !this.hasSeparateServices && home.endpointOf(subject)?.takesOwnClients?.() === true;

@@ -4,7 +4,10 @@ import { HistoryViolation } from "../../consistency/checkers/violation";
 interface Write {
   readonly key: string;
   readonly name: string;
-  /** The step at which the put was called. Calls and their ends share one counter, because many happen at the same time. */
+  /**
+   * The step at which the put was called. Calls and their ends share one counter, because many happen at the
+   * same time.
+   */
   readonly calledStep: number;
   endedStep: number;
   outcome: "pending" | "ok" | "definite" | "unknown";
@@ -34,7 +37,10 @@ export class WriteLedger {
     return put;
   }
 
-  /** @param log All changes of the store. @throws {HistoryViolation} */
+  /**
+   * @param log All changes of the store.
+   * @throws {HistoryViolation}
+   */
   check(log: readonly Change[]): void {
     const revisions = new Map(log.map(({ value = "", revision }) => [value.split(" ", 1)[0], revision]));
     const revisionOf = ({ name }: Write): number | undefined => revisions.get(name);

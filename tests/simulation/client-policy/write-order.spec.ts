@@ -1,11 +1,16 @@
-// Goal: a write that has failed never undoes a later one, and the writes of a key keep their order. Method: the real client library, gateways and members on virtual time. One hop on the path of a write pauses for longer than the writers wait, and then delivers all that it has buffered.
+// Goal: a write that has failed never undoes a later one, and the writes of a key keep their order. Method:
+// the real client library, gateways and members on virtual time. One hop on the path of a write pauses for
+// longer than the writers wait, and then delivers all that it has buffered.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { HistoryRecorder } from "../../consistency/checkers/history-recorder";
 import { Application } from "./application";
 import type { Machine } from "./machine";
 import { World } from "./world";
 
-/** Below the time after which a gateway gives up a proposal, so that some writes are still valid when the pause ends. */
+/**
+ * Below the time after which a gateway gives up a proposal, so that some writes are still valid when the
+ * pause ends.
+ */
 const PAUSE_MS = 4000;
 const WRITE_TIMEOUT_MS = 700;
 

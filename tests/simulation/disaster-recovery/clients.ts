@@ -28,7 +28,11 @@ interface Client {
 
 const TICK_MS = 400;
 
-/** The clients, which record the true history. Each cluster that ever runs gets a client of its own, which no partition cuts off. So all clusters that can take writes do so, which is worse than any real choice of the gateways. */
+/**
+ * The clients, which record the true history. Each cluster that ever runs gets a client of its own, which no
+ * partition cuts off. So all clusters that can take writes do so, which is worse than any real choice of the
+ * gateways.
+ */
 export class Clients {
   readonly writes: AcknowledgedWrite[] = [];
   readonly #clients = new Map<bigint, Client>();
@@ -115,7 +119,10 @@ export class Clients {
       );
   }
 
-  /** Tries to renew the leases of all clients in the cluster of `own`. If a lost unlock has brought a lock back, a renewal would keep it for ever. */
+  /**
+   * Tries to renew the leases of all clients in the cluster of `own`. If a lost unlock has brought a lock
+   * back, a renewal would keep it for ever.
+   */
   #renewLeases(own: Client): void {
     for (const { lease } of this.#clients.values()) {
       if (lease === undefined) continue;

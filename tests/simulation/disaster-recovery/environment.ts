@@ -8,7 +8,10 @@ import { listeningLogger } from "../listening-logger";
 import { PausableProcess } from "../pausable-process";
 import { ProcessClock } from "../process-clock";
 
-/** The date at which a simulation starts. It matters because the revision after a failover comes from the date. */
+/**
+ * The date at which a simulation starts. It matters because the revision after a failover comes from the
+ * date.
+ */
 const START_DATE = Date.UTC(2026, 5, 1);
 const STEP_MS = 20;
 

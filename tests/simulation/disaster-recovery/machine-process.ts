@@ -48,7 +48,10 @@ interface Machine {
   createMember(options: NodeOptions): SimulatedMember;
 }
 
-/** One process of a raft-node: the real host with a directory in memory, and then the parts that `startNode` puts together. */
+/**
+ * One process of a raft-node: the real host with a directory in memory, and then the parts that `startNode`
+ * puts together.
+ */
 export class MachineProcess extends NodeHost {
   readonly clock: PausableProcess;
   lineage: Lineage | undefined;

@@ -19,7 +19,10 @@ import { Volume } from "./volume";
 const SPEED = { turnMsMax: 4, stallChance: 0, stallMsMax: 0 };
 const TOKEN_KEY = "ab".repeat(32);
 
-/** A machine with a raft-node on shared brokers. The first letter of its name is its site: "n" has the voters, and "s" the standbys. */
+/**
+ * A machine with a raft-node on shared brokers. The first letter of its name is its site: "n" has the voters,
+ * and "s" the standbys.
+ */
 export class Machine {
   readonly options: ParsedNodeOptions;
   volume = new Volume();
@@ -78,7 +81,11 @@ export class Machine {
     });
   }
 
-  /** Called after each durable change. @throws {Crashed} */
+  /**
+   * Called after each durable change.
+   *
+   * @throws {Crashed}
+   */
   afterStep(what: string, details?: object): void {
     this.world.trace(`${this.name} ${what}`, details);
     this.stepsLeft -= 1;
@@ -90,7 +97,8 @@ export class Machine {
   /**
    * Runs the real promotion on the log of the stopped member.
    *
-   * @param afterStep Is called after each durable change. It throws to crash the process that does the promotion.
+   * @param afterStep Is called after each durable change. It throws to crash the process that does the
+   *   promotion.
    */
   async continueLog(afterStep: (what: string) => void): Promise<void> {
     const { volume, world } = this;

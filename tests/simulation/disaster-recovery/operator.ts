@@ -46,7 +46,10 @@ interface ConfirmedPlan {
   readonly at: number;
   /** The copies that answered during the whole command. Their writes need not be lost. */
   readonly reachableCopies: readonly Position[];
-  /** For `--keep`: the other side of the split brain, and the clusters whose writes it has taken over, each with the revision at which the kept side forks from it. */
+  /**
+   * For `--keep`: the other side of the split brain, and the clusters whose writes it has taken over, each
+   * with the revision at which the kept side forks from it.
+   */
   readonly abandonedSides: readonly Position[];
 }
 
@@ -213,7 +216,10 @@ export class Operator {
     return createInPlaceIntent(plan, world.randomId(), world.now);
   }
 
-  /** Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command queries each listed member through the brokers. */
+  /**
+   * Surveys the members. A running raft-node reports only on its own cluster. For a stopped one, the command
+   * queries each listed member through the brokers.
+   */
   #survey(origin: Machine): SurveyResponse[] {
     const { node, directory, volume } = origin;
     const { record } = volume;

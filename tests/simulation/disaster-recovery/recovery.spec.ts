@@ -1,9 +1,12 @@
-// Goal: `recover` and `site failover` lose no write unasked, and can always be repeated. Method: real raft-nodes and the real planning on
-// virtual time, against the true history of the clients.
+// Goal: `recover` and `site failover` lose no write unasked, and can always be repeated. Method: real
+// raft-nodes and the real planning on virtual time, against the true history of the clients.
 import { runRecovery } from "./run-recovery";
 
 const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
-/** Together these seeds catch all of `recovery.mutants.ts`. After a change to the order of the random values, run those mutants again. */
+/**
+ * Together these seeds catch all of `recovery.mutants.ts`. After a change to the order of the random values,
+ * run those mutants again.
+ */
 const PINNED_SEEDS = [1, 2, 6, 9, 10, 11, 19, 31, 102];
 const SEEDS =
   (first ?? count) === undefined

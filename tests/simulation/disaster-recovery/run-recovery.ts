@@ -76,7 +76,9 @@ class RecoveryScenario {
     await world.advance(LEADER_LOSS_DETECTION_MS);
   }
 
-  /** Crashes the command, its source or another survivor after a random step. The source may be lost for good. */
+  /**
+   * Crashes the command, its source or another survivor after a random step. The source may be lost for good.
+   */
   async #runCommandWithFault(): Promise<void> {
     const { world } = this;
     const { prng } = world;
@@ -92,7 +94,8 @@ class RecoveryScenario {
     });
     const { source } = operator;
     if (isTargetedCrash) {
-      // The source dies when the other survivors have discovered its new cluster, and may still lack its log entry.
+      // The source dies when the other survivors have discovered its new cluster, and may still lack its log
+      // entry.
       const others = this.#survivors.filter((machine) => machine !== source && machine.process !== undefined);
       const aware = new Set<Machine>();
       await world.until(() => {
@@ -110,7 +113,8 @@ class RecoveryScenario {
       source.isLost = true;
       world.trace(`${source.name} is lost for good`);
     }
-    // If the source is not lost, it may stay away, and return with its recovery intent after the command was repeated.
+    // If the source is not lost, it may stay away, and return with its recovery intent after the command was
+    // repeated.
     if (source.isLost || (this.#survivors.length > 2 && randomChance(prng, 0.5)))
       this.#survivors = this.#survivors.filter((machine) => machine !== source);
   }
@@ -136,7 +140,10 @@ class RecoveryScenario {
         });
   }
 
-  /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
+  /**
+   * Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator
+   * recovers the cluster.
+   */
   async #whilePromptIsOpen(): Promise<void> {
     const { world } = this;
     if (!world.hasSlowOperator) return;
@@ -171,7 +178,10 @@ class RecoveryScenario {
     await world.advance(6000);
   }
 
-  /** The operator starts all that is down, keeps a random side of a split brain, and recovers a cluster without a leader. */
+  /**
+   * The operator starts all that is down, keeps a random side of a split brain, and recovers a cluster
+   * without a leader.
+   */
   async #settle(): Promise<void> {
     const { world } = this;
     const { prng, liveMachines: live } = world;
@@ -192,7 +202,10 @@ class RecoveryScenario {
     }
   }
 
-  /** Waits until the cluster is fully healthy. It checks for rival clusters only every ten seconds, so it must stay healthy for a while. */
+  /**
+   * Waits until the cluster is fully healthy. It checks for rival clusters only every ten seconds, so it must
+   * stay healthy for a while.
+   */
   async #becomesHealthy(): Promise<boolean> {
     const { world } = this;
     if (!(await world.until(() => this.#isFullyHealthy(), 30_000))) return false;
@@ -207,7 +220,8 @@ class RecoveryScenario {
     const own = writes.filter((write) => write.clusterId === clusterId);
     if (own.at(-1)?.key !== writes.at(-1)!.key)
       throw new HistoryViolation("the last cluster takes no writes");
-    // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which is lost, had clients.
+    // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which
+    // is lost, had clients.
     const hasOutlived = this.world.liveMachines.some(
       ({ volume }) => volume.record.lineage?.outlived !== undefined,
     );
@@ -216,7 +230,11 @@ class RecoveryScenario {
       throw new HistoryViolation(`the revision goes back from ${highestSeen} to ${revision}`);
   }
 
-  /** Checks that the cluster of this machine has all writes that the operator has not given up. @returns Its revision. */
+  /**
+   * Checks that the cluster of this machine has all writes that the operator has not given up.
+   *
+   * @returns Its revision.
+   */
   async #expectWritesPreserved({ node }: Machine, writes: readonly AcknowledgedWrite[]): Promise<number> {
     const { keys, revision } = await this.#clients.read(node!.status().clusterId);
     const lost = writes.filter((write) => !keys.has(write.key) && !this.#operator.hasAcceptedLossOf(write));
@@ -241,7 +259,10 @@ class RecoveryScenario {
     return machines.every(follows);
   }
 
-  /** Whether all live machines serve as one cluster. If no machine is lost, it must also have three voters again. */
+  /**
+   * Whether all live machines serve as one cluster. If no machine is lost, it must also have three voters
+   * again.
+   */
   #isFullyHealthy(): boolean {
     const { liveMachines: live, machines } = this.world;
     if (!this.#serves(live)) return false;

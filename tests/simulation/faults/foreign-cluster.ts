@@ -1,7 +1,10 @@
 import type { SimulatedMember } from "../simulated-member";
 import type { Crashable } from "./world";
 
-/** How often each foreign member is started. This is normally more than the starts of any real member, so the foreign ones look like newer incarnations to code that compares only this number. */
+/**
+ * How often each foreign member is started. This is normally more than the starts of any real member, so the
+ * foreign ones look like newer incarnations to code that compares only this number.
+ */
 const STARTS = 20;
 
 /** Combines the members of a foreign cluster, so that they start and crash together. */

@@ -33,7 +33,9 @@ export const bridge: FaultInjector<"bridge"> = (world, { left, victim }) => {
   return world.cuts.cut(between(names, otherParticipants(world, [...names, name])));
 };
 
-/** Each member only reaches its two neighbours: with three members that is all of them, with five only half. */
+/**
+ * Each member only reaches its two neighbours: with three members that is all of them, with five only half.
+ */
 export const ring: FaultInjector<"ring"> = ({ members, cuts }) => {
   const names = members.filter(({ started }) => started).map(({ name }) => name);
   if (names.length < 4) return undefined;

@@ -11,9 +11,13 @@ import {
 const VOTERS_MIN = 3;
 
 /**
- * Whether a member may lose data now. That is allowed for only one member at a time, and only with at least three voters: a member without its state or log votes but can't lead, and with two voters the other one may need its vote. A member that is blocked at an entry counts like these, because it needs the state of another one.
+ * Whether a member may lose data now. That is allowed for only one member at a time, and only with at least
+ * three voters: a member without its state or log votes but can't lead, and with two voters the other one may
+ * need its vote. A member that is blocked at an entry counts like these, because it needs the state of
+ * another one.
  *
- * With a witness two voters are enough, but not while a half serves alone. And a removal that is in a log may still be committed, which leaves the other voters without a witness key.
+ * With a witness two voters are enough, but not while a half serves alone. And a removal that is in a log may
+ * still be committed, which leaves the other voters without a witness key.
  */
 export function mayLoseData({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
   const { incomingObject, outgoingObject } = configuration();

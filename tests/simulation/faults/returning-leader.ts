@@ -9,8 +9,8 @@ const DELAY_REQUESTS_AFTER_MS = 200;
 const ARRIVAL_BEFORE_END_MS = 300;
 
 /**
- * Isolates the leader together with all clients. When another member leads, the old leader hears of it and may lead
- * again soon, because the new leader then fails before it gets any request.
+ * Isolates the leader together with all clients. When another member leads, the old leader hears of it and
+ * may lead again soon, because the new leader then fails before it gets any request.
  */
 export const returningLeader: FaultInjector<"returning-leader"> = (world, { holdsUp, atMs, forMs }) => {
   const { members, cuts, time, network } = world;

@@ -4,15 +4,16 @@ import { between, Cuts, type Direction } from "./cuts";
 
 const BROKERS = 3;
 /**
- * Messages over a broken route are lost silently until the brokers notice. After that, they report that there are no
- * responders behind it.
+ * Messages over a broken route are lost silently until the brokers notice. After that, they report that there
+ * are no responders behind it.
  */
 const NOTICED_AFTER_MS = 200;
 
 /**
- * Three brokers on one network. Each client is connected to one of them. Brokers forward messages of their clients,
- * but not those of other brokers. So a cut route separates the clients of two brokers, while those of the third reach
- * all others. When a broker crashes, its clients lose the messages in transit and connect to another one.
+ * Three brokers on one network. Each client is connected to one of them. Brokers forward messages of their
+ * clients, but not those of other brokers. So a cut route separates the clients of two brokers, while those
+ * of the third reach all others. When a broker crashes, its clients lose the messages in transit and connect
+ * to another one.
  */
 export class SimulatedBrokers {
   readonly #brokerByClient = new Map<string, number>();

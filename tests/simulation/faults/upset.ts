@@ -23,7 +23,10 @@ const RARE_STATES: readonly (readonly [RareState, (member: SimulatedMember) => b
 /** How often a member that has lost its state is checked for a snapshot. */
 const POLL_INTERVAL_MS = 5;
 
-/** Puts a member into a rare state, and partitions it in the middle of a change of the voters. Such a change takes milliseconds, so by chance alone it would hardly ever meet both a rare state and a partition. */
+/**
+ * Puts a member into a rare state, and partitions it in the middle of a change of the voters. Such a change
+ * takes milliseconds, so by chance alone it would hardly ever meet both a rare state and a partition.
+ */
 export const upset: FaultInjector<"upset"> = (world, fault) => {
   const { state, pick } = fault;
   const member = findVictim(world, fault.victim);

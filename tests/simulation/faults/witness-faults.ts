@@ -20,7 +20,10 @@ export const storeFault: FaultInjector<"store-fault"> = ({ members, stores }, { 
   return () => hosts.forEach(({ name }) => stores.faults.delete(name));
 };
 
-/** Empties the witness store. Two voters can't survive the loss of both a disk and the witness key, so a seed has only one of these. */
+/**
+ * Empties the witness store. Two voters can't survive the loss of both a disk and the witness key, so a seed
+ * has only one of these.
+ */
 export const storeEmptied: FaultInjector<"store-emptied"> = ({ stores, reliesOnWitness }) => {
   if (reliesOnWitness) return undefined;
   stores.empty();
@@ -82,7 +85,10 @@ export function pickHalf(
   return voters.filter((_, index) => (index + pick) % voters.length < voters.length >> 1);
 }
 
-/** Without a gateway of its own, the half is cut off only from the other members, so that clients reach both halves. */
+/**
+ * Without a gateway of its own, the half is cut off only from the other members, so that clients reach both
+ * halves.
+ */
 function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): EndFault {
   const side = [...half.map(({ name }) => name), ...(hasGateway ? [world.gateways[0]!] : [])];
   const otherSide = otherParticipants(world, side).filter(

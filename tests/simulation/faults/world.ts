@@ -27,7 +27,10 @@ export interface World {
   /** Returns the newest configuration that any member has applied. */
   readonly configuration: () => Configuration;
   readonly stores: SimulatedWitness;
-  /** True if the cluster has a witness, which is never removed or emptied. Then one of two voters may lose data. */
+  /**
+   * True if the cluster has a witness, which is never removed or emptied. Then one of two voters may lose
+   * data.
+   */
   readonly reliesOnWitness: boolean;
   /** Whether either half of the voters may be lost now. */
   readonly isProtected: () => boolean;

@@ -29,7 +29,9 @@ const COMMON_ACCIDENTS_WITH_SLOW_RECOVERY = [
   "recover",
   "recoverAndStartOthers",
 ] as const;
-/** For some accidents, one that often follows it. These pairs are harmful, and would be rare by chance alone. */
+/**
+ * For some accidents, one that often follows it. These pairs are harmful, and would be rare by chance alone.
+ */
 const FOLLOW_UPS = {
   cutOffLeader: "panic",
   wipe: "lose",
@@ -39,7 +41,9 @@ const FOLLOW_UPS = {
   backUpAndLose: "recover",
 } as const;
 
-/** Injects faults and operator mistakes. Each seed has its own few kinds, so that rare ones often coincide. */
+/**
+ * Injects faults and operator mistakes. Each seed has its own few kinds, so that rare ones often coincide.
+ */
 export class Accidents {
   readonly #kinds: readonly (keyof Accidents["all"])[];
   readonly #snapshots = new Map<Machine, Disk>();
@@ -91,7 +95,10 @@ export class Accidents {
     this.#recoveries.tick();
   }
 
-  /** Ends all faults: the network, the stores and the volumes come back, hanging disks go on, and clones are thrown away. */
+  /**
+   * Ends all faults: the network, the stores and the volumes come back, hanging disks go on, and clones are
+   * thrown away.
+   */
   end(): void {
     const { world } = this;
     this.#recoveries.end();
@@ -308,7 +315,10 @@ export class Accidents {
     world.addMachine({ mustJoin: true, requestedRole, ...contactFlags(contact) }, address).start();
   }
 
-  /** `etcdutl snapshot restore` on these initial members, or `quorate restore` for raft-nodes. It needs a majority of them. */
+  /**
+   * `etcdutl snapshot restore` on these initial members, or `quorate restore` for raft-nodes. It needs a
+   * majority of them.
+   */
   #restore(machines: readonly Machine[]): void {
     const { world } = this;
     const members = world.membersOf(world.initialMembers);

@@ -7,7 +7,10 @@ import { lastAppliedEntry, tryChangeMembership, includesWrites, lastEntry } from
 import type { NodeMachine } from "./node";
 import { check } from "./violation";
 
-/** Does to a simulated disk what `recoverInPlace` does to a real log. The jump of the revision has specs of its own. */
+/**
+ * Does to a simulated disk what `recoverInPlace` does to a real log. The jump of the revision has specs of
+ * its own.
+ */
 export function applyInPlaceRecovery({ disk, world, name }: NodeMachine, intent: RecoveryIntent): void {
   const data = disk.data!;
   const { lineage, isSource } = intent;

@@ -45,7 +45,10 @@ export function doctor(queried: Node): Problem[] {
   return findProblems({ time: 0, members: overviews, alarms: [] });
 }
 
-/** A rolling update restarts a member once a majority of the others pass `etcdctl endpoint health`. They must all have a vote. */
+/**
+ * A rolling update restarts a member once a majority of the others pass `etcdctl endpoint health`. They must
+ * all have a vote.
+ */
 export function mayUpdate({ id: own, leader, machine }: Node): boolean {
   if (leader === undefined) return false;
   const { incoming, outgoing } = leader.membership.configuration;

@@ -8,7 +8,10 @@ import {
 import { lastAppliedEntry, endOf, lastEntry, type NodeData, type Disk, type DataCopy } from "./data";
 import type { Node } from "./node";
 
-/** How much `quorate recover` sees of a copy: a directory with all revisions, a compacted directory, or the status of a running member. */
+/**
+ * How much `quorate recover` sees of a copy: a directory with all revisions, a compacted directory, or the
+ * status of a running member.
+ */
 export const COPY_VISIBILITIES = ["whole", "compacted", "running"] as const;
 export type CopyVisibility = (typeof COPY_VISIBILITIES)[number];
 const KEPT_REVISIONS = 2;

@@ -44,12 +44,21 @@ export interface NodeData {
   ledAt?: number;
 }
 
-/** The true identity of a cluster: one bootstrap, restore, forced new cluster or recovery. Only the checks know it. */
+/**
+ * The true identity of a cluster: one bootstrap, restore, forced new cluster or recovery. Only the checks
+ * know it.
+ */
 export interface Origin {
   readonly name: string;
-  /** The histories that the operator has replaced by this one with `quorate recover`. The first one is its source. */
+  /**
+   * The histories that the operator has replaced by this one with `quorate recover`. The first one is its
+   * source.
+   */
   replaces: readonly Origin[];
-  /** Set if the cluster was forced. It then replaces nothing, but what its source had replaced stays abandoned. */
+  /**
+   * Set if the cluster was forced. It then replaces nothing, but what its source had replaced stays
+   * abandoned.
+   */
   forcedFrom?: Origin | undefined;
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
@@ -61,7 +70,10 @@ export interface Origin {
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;
-  /** False once a member has forgotten a vote or an acknowledged entry, and nobody could know. Raft then guarantees nothing. */
+  /**
+   * False once a member has forgotten a vote or an acknowledged entry, and nobody could know. Raft then
+   * guarantees nothing.
+   */
   hasRaftGuarantees: boolean;
 }
 

@@ -4,7 +4,9 @@ import type { Lineage } from "@quorate/lineage";
 import type { Node, NodeMachine } from "./node";
 
 export const CLUSTER = "c";
-/** The id of a cluster that gets it from its flags: raft-nodes are given one, and etcd's restore derives one. */
+/**
+ * The id of a cluster that gets it from its flags: raft-nodes are given one, and etcd's restore derives one.
+ */
 export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
@@ -31,7 +33,10 @@ export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineag
   };
 }
 
-/** Returns the flags that make a machine the only member of a new cluster. A raft-node with ids in its flags needs a new id for that. */
+/**
+ * Returns the flags that make a machine the only member of a new cluster. A raft-node with ids in its flags
+ * needs a new id for that.
+ */
 export function forcingFlags({ flags: { explicitIds: givenIds }, world }: NodeMachine): Partial<Flags> {
   if (world.isSeparateNode && !world.hasIdsInFlags && randomChance(world.prng, 0.5))
     return { ...onSharedBrokers(`c${world.nextId()}`), forceNewCluster: true };

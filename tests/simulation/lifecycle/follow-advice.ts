@@ -16,12 +16,21 @@ import { failOver } from "./sites";
 import { check } from "./violation";
 import type { World } from "./world";
 
-/** A cluster has settled after this time without a change. It is longer than any wait of healing, of `--join`, or before a report. */
+/**
+ * A cluster has settled after this time without a change. It is longer than any wait of healing, of `--join`,
+ * or before a report.
+ */
 const QUIET_MS = 24_000;
 const SETTLE_MS_MAX = 300_000;
-/** A start with other flags or on an emptied directory counts as a command, as does each `member` command and `recover`. */
+/**
+ * A start with other flags or on an emptied directory counts as a command, as does each `member` command and
+ * `recover`.
+ */
 const COMMANDS_PER_MEMBER = 3;
-/** How much advice one member may need. Adding a member by hand takes three commands, so one member may take more commands if others take fewer. But its advice must not go on and on. */
+/**
+ * How much advice one member may need. Adding a member by hand takes three commands, so one member may take
+ * more commands if others take fewer. But its advice must not go on and on.
+ */
 const ADVICE_MAX = 3;
 
 /** What the log of a machine, or `doctor` there, tells the operator. */
@@ -37,14 +46,18 @@ interface OperatorAction {
   readonly commands: number;
 }
 
-/** The operator does what the product says, and nothing else, until every machine serves and no problem is left. */
+/**
+ * The operator does what the product says, and nothing else, until every machine serves and no problem is
+ * left.
+ */
 export async function followAdvice(world: World): Promise<void> {
   const actions: OperatorAction[] = [];
   // An added machine that is lost for good takes one command, which removes it.
   const lost = world.lostNames.filter(
     (name) => !world.initialMembers.some((initialMember) => initialMember.name === name),
   ).length;
-  // So does a lost initial member. The bound allows three for each initial member already, but an added machine in its place may need all of those.
+  // So does a lost initial member. The bound allows three for each initial member already, but an added
+  // machine in its place may need all of those.
   const remainingInitialMembers = world.initialMembers.filter(({ name }) =>
     world.machines.some((machine) => machine.name === name),
   ).length;
@@ -87,7 +100,10 @@ export async function followAdvice(world: World): Promise<void> {
   }
 }
 
-/** Checks that a separate gateway serves the cluster that is left, at the latest after the restart that its log advises. */
+/**
+ * Checks that a separate gateway serves the cluster that is left, at the latest after the restart that its
+ * log advises.
+ */
 async function checkGateway(world: World): Promise<void> {
   check(!world.gateways.missesLeader, () => "the gateway keeps to a term that the cluster has not reached");
   if (world.gateways.areServing) return;
@@ -163,17 +179,22 @@ function follow({ machine, remedy }: Advice, world: World): OperatorAction | und
   }
 }
 
-/** Removes a lost member. All machines that exist have been started, so of the advice only "if it won't come, remove it" is left. */
+/**
+ * Removes a lost member. All machines that exist have been started, so of the advice only "if it won't come,
+ * remove it" is left.
+ */
 function removeLost(queried: Node, names: readonly string[]): OperatorAction | undefined {
   const { leader, membership, machine } = queried;
-  // After a swap of volumes, two members may share a name. The command in the advice has the id of the unresponsive one.
+  // After a swap of volumes, two members may share a name. The command in the advice has the id of the
+  // unresponsive one.
   const responsiveIds = [queried, ...queried.peers()].map(({ id }) => id);
   const stopped = machine.world.machines.filter(({ node }) => node === undefined);
   const lost = membership.members.find(
     ({ id, name, peerUrls }) =>
       names.includes(name || `member ${hexId(id)}`) &&
       !responsiveIds.includes(id) &&
-      // A machine whose start has failed has better advice in its log. After a swap of volumes, only its name leads there.
+      // A machine whose start has failed has better advice in its log. After a swap of volumes, only its name
+      // leads there.
       !stopped.some(
         ({ url, flags, disk }) => url === peerUrls[0] || (flags.name === name && disk.data?.memberId === id),
       ),
@@ -201,7 +222,8 @@ function restoreMajority(
   if (leader !== undefined) return rejoinEmpty(machine, leader);
   const survivors = world.machines.filter((other) => hasCopy(other) && isOwn(other));
   if (survivors.length === 0) return undefined;
-  // "Members that hang must be stopped first": a removed one waits for a voter that has forgotten the removal.
+  // "Members that hang must be stopped first": a removed one waits for a voter that has forgotten the
+  // removal.
   for (const other of survivors) if (other.node?.membership.removed.includes(other.node.id)) other.end();
   // So does one whose disk has gone back to before a switch gave it its vote.
   for (const other of world.hasSites ? survivors : [])
@@ -217,7 +239,8 @@ function restoreMajority(
   const tryEach = (): Machine | undefined =>
     [first, ...survivors].find((other) => recover(other) === undefined);
   let chosen = tryEach();
-  // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.
+  // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts
+  // them by the newest list.
   if (chosen === undefined && origin?.hasRaftGuarantees === false) {
     for (const other of withOlderVoters(survivors)) other.end();
     chosen = tryEach();
@@ -320,7 +343,10 @@ function rename(machine: Machine): OperatorAction {
   return startWith(machine, { name: `${machine.name}-b` });
 }
 
-/** Removes the member that is listed at this machine's address if it is gone, or else gives the machine another address. */
+/**
+ * Removes the member that is listed at this machine's address if it is gone, or else gives the machine
+ * another address.
+ */
 function freeAddress(
   machine: Machine,
   { holder: { id }, isUnresponsive: isSilent }: Extract<AdmissionRefusal, { kind: "url-taken" }>,

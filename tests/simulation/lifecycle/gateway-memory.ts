@@ -8,7 +8,10 @@ import type { Node } from "./node";
 
 const LEADER_QUERY_MS = 200;
 
-/** What a gateway remembers of leaders and terms, in the real `LeaderTracker`, while the nodes come, go and are rolled back. */
+/**
+ * What a gateway remembers of leaders and terms, in the real `LeaderTracker`, while the nodes come, go and
+ * are rolled back.
+ */
 export class GatewayMemory {
   /** Whether the put of the last second has reached a leader. */
   findsLeader = false;

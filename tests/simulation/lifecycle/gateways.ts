@@ -60,7 +60,10 @@ class SeparateGateway {
   memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
-  /** True if the served cluster was gone at the gateway's last query. The gateway goes by those responses, although they are up to 2 s old. */
+  /**
+   * True if the served cluster was gone at the gateway's last query. The gateway goes by those responses,
+   * although they are up to 2 s old.
+   */
   #wasGoneAtLastQuery = false;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
   #next: ClusterIdentity | undefined;
@@ -76,7 +79,8 @@ class SeparateGateway {
     const wasGone = this.#wasGoneAtLastQuery;
     if (this.#timer !== undefined && this.world.now >= this.#timer.at) this.#timer.run();
     if (this.#next !== undefined) {
-      // The choice is judged when it is made. The chosen cluster may take its first put much later, or be left again without one.
+      // The choice is judged when it is made. The chosen cluster may take its first put much later, or be
+      // left again without one.
       const [chosen] = this.world.originsOf(this.#next);
       if (this.#served && chosen && this.#maySwitchTo(chosen, this.#served, wasGone)) this.#served = chosen;
       this.#bind(this.#next);
@@ -95,7 +99,11 @@ class SeparateGateway {
     }
   }
 
-  /** Whether the gateway may switch from `served` to `target`. It may follow a recovery or a cluster forced from one, go back from a cancelled recovery, and follow what an operator has created in place of a cluster that is gone. */
+  /**
+   * Whether the gateway may switch from `served` to `target`. It may follow a recovery or a cluster forced
+   * from one, go back from a cancelled recovery, and follow what an operator has created in place of a
+   * cluster that is gone.
+   */
   #maySwitchTo(target: Origin, served: Origin, wasGone = false): boolean {
     const isRival =
       served.inPlace !== undefined &&
@@ -139,7 +147,11 @@ class SeparateGateway {
   }
 }
 
-/** Finds the leader as a gateway does, and sends it a put. @returns The clusters whose leaders take it. */
+/**
+ * Finds the leader as a gateway does, and sends it a put.
+ *
+ * @returns The clusters whose leaders take it.
+ */
 function clustersAcceptingPut(scope: ClusterScope, nodes: readonly Node[]): Origin[] {
   const view = new LeaderView();
   const acceptors: Origin[] = [];

@@ -11,7 +11,10 @@ import type { Machine } from "./machine";
 import { localCopies, surveyFrom } from "./survey";
 import { check } from "./violation";
 
-/** Checks that, whichever of these copies an operator chooses, `quorate recover` correctly reports what each other copy has beyond it. */
+/**
+ * Checks that, whichever of these copies an operator chooses, `quorate recover` correctly reports what each
+ * other copy has beyond it.
+ */
 export function checkLosses(dataCopies: readonly DataCopy[]): void {
   for (const visibility of COPY_VISIBILITIES) {
     const copies = dataCopies.map((dataCopy) => describeCopy(dataCopy, visibility));
@@ -51,7 +54,9 @@ function checkLoss(
   }
 }
 
-/** Checks the choice of `quorate recover` among all that it has found, and what it reports about that choice. */
+/**
+ * Checks the choice of `quorate recover` among all that it has found, and what it reports about that choice.
+ */
 export function checkChoice(
   chosen: SurveyedCopy,
   survey: Survey,
@@ -83,7 +88,10 @@ export function checkChoice(
   }
 }
 
-/** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not reassure the operator. */
+/**
+ * If the chosen copy lacks an acknowledged write, what the plan says about the witness must not reassure the
+ * operator.
+ */
 export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk, kind }: DataCopy): void {
   const origin = disk.data!.origin!;
   if (
@@ -101,7 +109,11 @@ export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk,
   );
 }
 
-/** Checks a recovery intent whose source the command has chosen, against what is true at that moment. No leader may serve that the command can see, and no copy within its reach may have a write that the chosen one lacks. */
+/**
+ * Checks a recovery intent whose source the command has chosen, against what is true at that moment. No
+ * leader may serve that the command can see, and no copy within its reach may have a write that the chosen
+ * one lacks.
+ */
 export function checkRecoveryIntent(
   machine: Machine,
   plan: NewClusterPlan,
@@ -126,7 +138,8 @@ export function checkRecoveryIntent(
   const notes = (plan.survey.witnessObjects ?? []).flatMap((witnessKey) =>
     world.witnessStore.notesOf(witnessKey),
   );
-  // A voter writes notes until it notices that its leader is gone. That is harmless if the command has since found it without a leader.
+  // A voter writes notes until it notices that its leader is gone. That is harmless if the command has since
+  // found it without a leader.
   const isExplained = ({ member, writtenAt }: (typeof notes)[number]): boolean =>
     plan.survey.running.includes(member) &&
     plan.witness.notes.some((planned) => planned.member === member && planned.writtenAt === writtenAt);

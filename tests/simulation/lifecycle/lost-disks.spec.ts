@@ -1,5 +1,5 @@
-// Goal: after the loss of disks, a cluster serves the data that are left, or nothing. Method: each scenario runs in the worlds of many seeds,
-// which differ in their topology, their flags and the order of their steps.
+// Goal: after the loss of disks, a cluster serves the data that are left, or nothing. Method: each scenario
+// runs in the worlds of many seeds, which differ in their topology, their flags and the order of their steps.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { FIRST_SEED_WITHOUT_IDS } from "./seed-context";

@@ -318,7 +318,8 @@ export class Machine {
     const active = markActive({ ...disk.record, ...(dataAction === "force" && { lineage }) });
     storeRecord(disk, world.hasIdsInFlags ? active : markRunning(active, identity, [this.url]), formerId);
     this.wait = undefined;
-    // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
+    // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't
+    // connect.
     const duplicate = this.linkedNodes().find(
       ({ id, data }) => id === memberId && data.clusterId === clusterId,
     );

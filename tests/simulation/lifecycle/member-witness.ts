@@ -34,13 +34,19 @@ interface Member {
 const FAILURE = "the store is down";
 const RENEWAL_SECONDS = 5;
 
-/** One node's use of the witness. The claims, the counting of quorums, the plans and the reports are the product's own code. A tick is one election timeout. */
+/**
+ * One node's use of the witness. The claims, the counting of quorums, the plans and the reports are the
+ * product's own code. A tick is one election timeout.
+ */
 export class MemberWitness {
   readonly #witness: Witness;
   readonly #lastReadings = new Map<string, Pick<WitnessObservation, "object" | "missed" | "failure">>();
   /** When the last witness note for each witness key was written. */
   readonly #noteWrittenAt = new Map<string, number>();
-  /** The committed writes at each of the last seconds in which this member has led with a working store, the newest first. */
+  /**
+   * The committed writes at each of the last seconds in which this member has led with a working store, the
+   * newest first.
+   */
   #recentWrites: { readonly object: string; readonly writes: bigint }[] = [];
   /** The protected writes when the store has last granted a claim. */
   readonly #protectedAtClaim = new Map<string, bigint>();
@@ -135,7 +141,9 @@ export class MemberWitness {
     this.#core.claimAsCandidate(isAmong(granting));
   }
 
-  /** Does what a leader does every second: it claims the witness if it must, and deletes former witness keys. */
+  /**
+   * Does what a leader does every second: it claims the witness if it must, and deletes former witness keys.
+   */
   lead(keepingUp: readonly Member[]): void {
     const { configuration } = this;
     const { machine, data } = this.member;
@@ -154,7 +162,10 @@ export class MemberWitness {
       machine.world.witnessStore.delete(machine, witness.formerObjects);
   }
 
-  /** Returns the next membership change on the way to an unclaimed witness key at `address`. The test of a store needs all voters that are up. */
+  /**
+   * Returns the next membership change on the way to an unclaimed witness key at `address`. The test of a
+   * store needs all voters that are up.
+   */
   nextChange(up: readonly Member[], address = this.address): MembershipChange | undefined {
     const { machine, data } = this.member;
     const { membership } = lastAppliedEntry(data);
@@ -210,7 +221,10 @@ export class MemberWitness {
     });
   }
 
-  /** The real witness core. The model has no event for an applied entry, so each access checks for a new configuration. */
+  /**
+   * The real witness core. The model has no event for an applied entry, so each access checks for a new
+   * configuration.
+   */
   get #core(): Witness {
     if (this.#lastConfiguration !== this.configuration) this.#witness.reconfigured();
     this.#lastConfiguration = this.configuration;

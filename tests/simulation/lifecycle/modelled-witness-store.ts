@@ -9,7 +9,10 @@ const SLOW_SECONDS_MAX = 6;
 export class ModelledWitnessStore {
   /** The current fault of the store, by the machine that sees it. */
   readonly faults = new Map<object, StoreFault>();
-  /** For each witness key, the writes that were acknowledged more than one interval of witness notes ago. No claim may lose them. */
+  /**
+   * For each witness key, the writes that were acknowledged more than one interval of witness notes ago. No
+   * claim may lose them.
+   */
   readonly protectedWrites = new Map<string, bigint>();
   /** The witness notes, by witness key and voter. */
   readonly #notes = new Map<string, Map<bigint, { readonly note: ProgressNote; readonly machine: object }>>();
@@ -45,7 +48,8 @@ export class ModelledWitnessStore {
   ): void {
     if (this.faults.has(machine)) return;
     const notes = this.#notes.get(witnessKey) ?? this.#notes.set(witnessKey, new Map()).get(witnessKey)!;
-    // A majority of old disks has elected this leader, or a clone or a copy replaces the note of its original. Notes can't help then.
+    // A majority of old disks has elected this leader, or a clone or a copy replaces the note of its
+    // original. Notes can't help then.
     const replacesOther = (notes.get(note.member)?.machine ?? machine) !== machine;
     if ((isLeader || replacesOther) && !includesWrites(writes, this.protectedWrites.get(witnessKey) ?? 0n))
       this.protectedWrites.delete(witnessKey);
@@ -66,7 +70,10 @@ export class ModelledWitnessStore {
     this.#objects.clear();
   }
 
-  /** Reads a witness key, or claims it for `half` unless `isForbidden`. The callback gets `undefined` if the request or its response is lost. */
+  /**
+   * Reads a witness key, or claims it for `half` unless `isForbidden`. The callback gets `undefined` if the
+   * request or its response is lost.
+   */
   readOrClaim(
     machine: object,
     witnessKey: string,

@@ -9,13 +9,19 @@ export interface Endpoint {
   dialedUrls(): readonly string[];
 }
 
-/** A direct link between two raft-nodes. It matters only while their brokers are partitioned, so the model has it only then. */
+/**
+ * A direct link between two raft-nodes. It matters only while their brokers are partitioned, so the model has
+ * it only then.
+ */
 interface ModelledDirectLink<Machine extends Endpoint> {
   readonly ends: readonly (readonly [Machine, Machine["node"]])[];
   readonly probes: BrokerProbes;
 }
 
-/** The brokers of all machines. Brokers with the same cluster name discover each other through any broker that dials them, but forward no messages. */
+/**
+ * The brokers of all machines. Brokers with the same cluster name discover each other through any broker that
+ * dials them, but forward no messages.
+ */
 export class Network<Machine extends Endpoint> {
   /** "a b": the machine at `a` can't open a connection to `b`. */
   readonly #blocked = new Set<string>();

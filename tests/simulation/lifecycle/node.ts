@@ -76,10 +76,17 @@ export interface NodeMachine extends Endpoint {
 const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, replacementsPerHourMax: 1000 };
 /** A leader appends entries for this many seconds after it has lost its majority. */
 const TICKS_WITHOUT_QUORUM_MAX = 3;
-/** A candidate that lacks a voter's committed entry leaves the others this many seconds to elect one of themselves. */
+/**
+ * A candidate that lacks a voter's committed entry leaves the others this many seconds to elect one of
+ * themselves.
+ */
 const CONTRADICTED_TICKS = 10;
 
-/** A running raft-node. Raft itself is only modelled, in complete rounds of replication and complete elections, because the cluster simulation tests the real one. The rules of healing and of the membership are the product's own code. */
+/**
+ * A running raft-node. Raft itself is only modelled, in complete rounds of replication and complete
+ * elections, because the cluster simulation tests the real one. The rules of healing and of the membership
+ * are the product's own code.
+ */
 export class Node {
   /** The leader from which this node has received a message in the last round. */
   leader: Node | undefined;
@@ -89,9 +96,15 @@ export class Node {
   readonly isFenced: boolean;
   readonly witness: MemberWitness | undefined;
   readonly #health = new HealthTracker(2000);
-  /** The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number apart. */
+  /**
+   * The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number
+   * apart.
+   */
   readonly #starts = new Map<MemberId, { readonly starts: number; readonly node: Node }>();
-  /** True if, as a candidate, it has learned of a committed entry that it lacks. It then uses no claim of the witness. */
+  /**
+   * True if, as a candidate, it has learned of a committed entry that it lacks. It then uses no claim of the
+   * witness.
+   */
   #lacksCommitted = false;
   #ticksWithoutQuorum = 0;
   #contradictedTicks = 0;
@@ -179,8 +192,9 @@ export class Node {
       if (knownStart !== undefined && knownStart.starts >= starts && knownStart.node !== this)
         return this.#retire({ state: "rolled-back" });
       if (knownStart?.node !== this) peer.#starts.set(this.id, { starts, node: this });
-      // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one peer, except an unlisted one
-      // without a leader: it may be left from before the disks went back in time.
+      // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one
+      // peer, except an unlisted one without a leader: it may be left from before the disks went back in
+      // time.
       const isIgnored = this.leader && !peer.leader && this.#member(peer.id) === undefined;
       isRemoved ||= isIgnored !== true && peer.membership.removed.includes(this.id);
     }

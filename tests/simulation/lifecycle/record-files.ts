@@ -7,10 +7,16 @@ import { readMemberRecord, readRecord, writeMemberRecord, writeRecord } from "@q
 import { jsonWithIds } from "@quorate/storage";
 import { check } from "./violation";
 
-/** The shapes of the records that were checked. Files are slow, so a process checks only one record of each shape. */
+/**
+ * The shapes of the records that were checked. Files are slow, so a process checks only one record of each
+ * shape.
+ */
 const shapes = new Set<string>();
 
-/** Checks that a record is read back from its files as it was written, also on a machine that has no data directory yet. */
+/**
+ * Checks that a record is read back from its files as it was written, also on a machine that has no data
+ * directory yet.
+ */
 export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boolean): Promise<void> {
   const shape = `${isSeparateNode} ${jsonWithIds(record).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
   if (shapes.has(shape)) return;

@@ -30,12 +30,17 @@ import { clusterNameOf, localCopies, surveyFrom, type SurveyWithCopies } from ".
 
 type CopiesByDescription = SurveyWithCopies["dataCopies"];
 
-/** What the command waits for: the operator at the prompt, or the time of its second check of the members or the witness. */
+/**
+ * What the command waits for: the operator at the prompt, or the time of its second check of the members or
+ * the witness.
+ */
 export type Pause = "prompt" | "laterSurvey" | "laterWitness";
 
 const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", howToRead: "Make the store readable." };
 
-/** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
+/**
+ * One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile.
+ */
 export class RecoverCommand {
   #progress: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
   readonly #copiesBySurvey = new Map<Survey, CopiesByDescription>();
@@ -141,7 +146,8 @@ export class RecoverCommand {
 }
 
 /**
- * Runs `quorate recover` as an operator who confirms at once, and does what a refusal advises: goes to the machine with the more up-to-date copy, or chooses a copy.
+ * Runs `quorate recover` as an operator who confirms at once, and does what a refusal advises: goes to the
+ * machine with the more up-to-date copy, or chooses a copy.
  *
  * @returns Why nothing was done.
  */
@@ -177,7 +183,11 @@ export function useAnyCopy(machine: Machine): RecoveryOptions {
   return { use: local.length === 0 ? undefined : randomPick(machine.world.prng, local).name };
 }
 
-/** `quorate recover --keep`, by an operator who knows of a split brain. @returns Why nothing was done. */
+/**
+ * `quorate recover --keep`, by an operator who knows of a split brain.
+ *
+ * @returns Why nothing was done.
+ */
 export function keepSide(machine: Machine): string | undefined {
   const refusal = new RecoverCommand(machine, { dryRun: true }).run();
   const isSplit = typeof refusal === "object" && refusal.kind === "split-brain";

@@ -27,7 +27,10 @@ export function checkBootstrap(
   check(existingMember === undefined, () => `${name} begins an empty cluster beside ${existingMember!.name}`);
 }
 
-/** Checks that a member that has lost its data doesn't come back under its id, if any member that it reaches knows that it has run. If none does, its start looks like a first one, as in etcd. */
+/**
+ * Checks that a member that has lost its data doesn't come back under its id, if any member that it reaches
+ * knows that it has run. If none does, its start looks like a first one, as in etcd.
+ */
 export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineage: Lineage): void {
   const { directoryId } = machine.disk.record;
   const peersThatKnowIt = machine
@@ -49,7 +52,8 @@ export function checkFirstStart(machine: NodeMachine, memberId: MemberId, lineag
 }
 
 /**
- * Checks that a quarantine loses no acknowledged write silently, and that data yield only to the cluster that the operator has recovered from them.
+ * Checks that a quarantine loses no acknowledged write silently, and that data yield only to the cluster that
+ * the operator has recovered from them.
  *
  * @param admitting The leader that would admit the member again.
  * @param isYielding True if that leader is of another cluster.
@@ -65,7 +69,8 @@ export function checkQuarantine(
   const extraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   if (!isYielding) {
     const isKept = includesWrites(lastEntry(admitting.data).writes, lastAppliedEntry(data).writes);
-    // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
+    // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index
+    // it has.
     const isUnknowable = !origin.hasRaftGuarantees && data.commit < (admitting.data.compacted ?? 0);
     check(
       isKept || isUnknowable || extraWrites !== undefined,
@@ -101,8 +106,8 @@ export function checkQuarantine(
 }
 
 /**
- * No acknowledged write leaves a cluster unless a person has confirmed that loss. The writes that a recovered cluster began with belong to
- * the cluster that acknowledged them.
+ * No acknowledged write leaves a cluster unless a person has confirmed that loss. The writes that a recovered
+ * cluster began with belong to the cluster that acknowledged them.
  */
 export function checkYieldLosesNothing(
   { disk: { data, corruption }, name, world }: NodeMachine,
@@ -129,7 +134,10 @@ export function checkYieldLosesNothing(
   );
 }
 
-/** Checks that all members of a cluster agree on their readiness. If they know of another cluster with a leader, a single ready member would get all traffic from a load balancer. */
+/**
+ * Checks that all members of a cluster agree on their readiness. If they know of another cluster with a
+ * leader, a single ready member would get all traffic from a load balancer.
+ */
 export function checkReadiness(nodes: readonly Node[]): void {
   const isReady = ({ machine: { otherCluster } }: Node): boolean =>
     otherCluster?.mayBeIdle ?? otherCluster === undefined;
@@ -142,7 +150,10 @@ export function checkReadiness(nodes: readonly Node[]): void {
   }
 }
 
-/** Checks that, once the members have settled, no cluster keeps serving beside a successor that has reported writes of its own to it. */
+/**
+ * Checks that, once the members have settled, no cluster keeps serving beside a successor that has reported
+ * writes of its own to it.
+ */
 export function checkOneSideServes(nodes: readonly Node[]): void {
   for (const { machine, data, isLeader: leads } of nodes) {
     const own = machine.lastReview.outgoingReport?.report;
@@ -187,7 +198,10 @@ export class RivalReportCheck {
 
 const YIELD_MS_MAX = 6000;
 
-/** Checks that a member stops serving soon after it can learn that its cluster is replaced, unless it has outlived that successor. */
+/**
+ * Checks that a member stops serving soon after it can learn that its cluster is replaced, unless it has
+ * outlived that successor.
+ */
 export class YieldCheck {
   #since = new Map<Node, number>();
 
@@ -215,7 +229,10 @@ export class YieldCheck {
 
 const UNREACHED_MS = 6000;
 
-/** A member that has a leader is ready. So its gateway must reach that leader, which it does through the brokers. */
+/**
+ * A member that has a leader is ready. So its gateway must reach that leader, which it does through the
+ * brokers.
+ */
 export class LeaderReachabilityCheck {
   #since = new Map<Node, number>();
 

@@ -5,14 +5,20 @@ import type { MemberId } from "@quorate/raft";
 import { firstEntry, type NodeData, type DataCopy, type Origin } from "./data";
 import { ModelledWitnessStore } from "./modelled-witness-store";
 
-/** "sites": the operator also runs standbys, switches and failovers. "witness": all members run with `--witness`. */
+/**
+ * "sites": the operator also runs standbys, switches and failovers. "witness": all members run with
+ * `--witness`.
+ */
 export const TOPOLOGIES = ["plain", "sites", "witness", "both"] as const;
 export type Topology = (typeof TOPOLOGIES)[number];
 
 /** In lower seeds, all raft-nodes have ids in their flags. Tests pin such seeds for what happens in them. */
 export const FIRST_SEED_WITHOUT_IDS = 100_000;
 
-/** In two of three seeds from this one on, `quorate recover` takes time, and accidents happen while its prompt is open. */
+/**
+ * In two of three seeds from this one on, `quorate recover` takes time, and accidents happen while its prompt
+ * is open.
+ */
 export const FIRST_SEED_WITH_SLOW_RECOVERY = 1_000_000_000;
 
 /** The clock, the random values and the ground truth of one seed of the lifecycle simulation. */
@@ -37,7 +43,10 @@ export class SeedContext {
   hasCopiedEmptyDisk = false;
   /** The newest backup. All clusters of a seed share their backup target. */
   backup: DataCopy | undefined;
-  /** The offset that is added to the terms which gateways see. It falls when all disks are rolled back, so that the terms themselves can stay unique. */
+  /**
+   * The offset that is added to the terms which gateways see. It falls when all disks are rolled back, so
+   * that the terms themselves can stay unique.
+   */
   termOffset = 1000;
   readonly origins: Origin[] = [];
   /** The recovered clusters, each with the writes that it began with. */
@@ -112,7 +121,8 @@ export class SeedContext {
     const key = `${clusterId} ${mark}`;
     const bootstrap = this.#bootstraps.get(key) ?? {
       origin: this.newOrigin("founded"),
-      // Some clusters begin at an old cluster version, so that accidents also hit the upgrade that precedes the first witness.
+      // Some clusters begin at an old cluster version, so that accidents also hit the upgrade that precedes
+      // the first witness.
       log: [
         firstEntry(
           clusterId,

@@ -1,4 +1,5 @@
-// npm run simulate:lives: runs seeds of the lifecycle simulation. The exit code is 1 if a seed broke a rule (but see `failsRun`).
+// npm run simulate:lives: runs seeds of the lifecycle simulation. The exit code is 1 if a seed broke a rule
+// (but see `failsRun`).
 import { inspect } from "node:util";
 import { Command, Option } from "commander";
 import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";

@@ -85,7 +85,11 @@ export class SiteOperator {
   }
 }
 
-/** `quorate site failover`, as `SiteRequestHandler` carries it out. @returns The source, unless the command refuses. */
+/**
+ * `quorate site failover`, as `SiteRequestHandler` carries it out.
+ *
+ * @returns The source, unless the command refuses.
+ */
 export function failOver(
   world: World,
   site: string,

@@ -11,7 +11,10 @@ const PAUSES_MS: Readonly<Record<Pause, readonly number[]>> = {
   laterWitness: [1.5 * NOTE_INTERVAL_MS],
 };
 
-/** The runs of `quorate recover` that wait for the operator's response, or for their second check. Some can't read the backups. */
+/**
+ * The runs of `quorate recover` that wait for the operator's response, or for their second check. Some can't
+ * read the backups.
+ */
 export class SlowRecoveries {
   readonly #resumeAt = new Map<RecoverCommand, number>();
 

@@ -7,8 +7,9 @@ import type { World } from "./world";
 const ISOLATION_MS = 11_000;
 
 /**
- * A copy of a whole cluster at new addresses, which starts behind a link that is down. Its data count as those of another origin, so the
- * rule that no member takes messages of another cluster finds any meeting with the original.
+ * A copy of a whole cluster at new addresses, which starts behind a link that is down. Its data count as
+ * those of another origin, so the rule that no member takes messages of another cluster finds any meeting
+ * with the original.
  */
 export class Staging {
   readonly machines: readonly Machine[];
@@ -23,7 +24,8 @@ export class Staging {
     origin.acknowledged = source.acknowledged;
     origin.hasRaftGuarantees = source.hasRaftGuarantees;
     const givenPeers = originals.map(({ url }) => `${url}.staging`);
-    // An operator who declares a copy to be the moved member accepts that it yields to each recovery of its cluster.
+    // An operator who declares a copy to be the moved member accepts that it yields to each recovery of its
+    // cluster.
     if (world.declaresCopiesMoved) world.confirmLoss([origin], Infinity);
     this.machines = originals.map(({ flags, disk, url }, index) => {
       const movedFrom = world.declaresCopiesMoved ? url : undefined;

@@ -59,7 +59,10 @@ const ONLY_FOR_MEMBERS: readonly HostQuery["about"][] = ["serverInfos", "callers
 /** The disk and the network of one starting process, for the real executor. */
 export class StartHost implements LifecycleHost {
   network: BrokerNetwork | undefined;
-  /** When the process connected its broker. A broker that was connected in this tick has no incoming connections yet. */
+  /**
+   * When the process connected its broker. A broker that was connected in this tick has no incoming
+   * connections yet.
+   */
   connectedAt: number | undefined;
   /** The id of the initial member as which this process responds, once it has queried the others. */
   initialMemberId: bigint | undefined;
@@ -91,7 +94,8 @@ export class StartHost implements LifecycleHost {
 
   flags(): Flags {
     const { flags, world } = this.machine;
-    // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that runs.
+    // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that
+    // runs.
     return world.origins.length === 0 && flags.initialMembers.length > 1
       ? { ...flags, incomingWaitMs: 0 }
       : flags;

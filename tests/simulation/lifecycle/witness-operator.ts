@@ -10,7 +10,10 @@ import type { World } from "./world";
 const ACTIONS = ["kill", "cut", "cut", "return", "return", "fail", "empty", "move", "remove"] as const;
 const TAKE_OVER_SECONDS = 5;
 
-/** The operator's commands for a witness, and the faults of its store and of the halves. They mix with the other accidents. */
+/**
+ * The operator's commands for a witness, and the faults of its store and of the halves. They mix with the
+ * other accidents.
+ */
 export class WitnessOperator {
   constructor(
     private readonly world: World,
@@ -50,7 +53,10 @@ export class WitnessOperator {
     }
   }
 
-  /** Checks that a fully healthy cluster has its fault tolerance: doctor says so, and it survives the loss of half of its voters. */
+  /**
+   * Checks that a fully healthy cluster has its fault tolerance: doctor says so, and it survives the loss of
+   * half of its voters.
+   */
   async checkFaultTolerance(): Promise<void> {
     const { world } = this;
     const [leader] = world.leaders;
@@ -80,7 +86,10 @@ export class WitnessOperator {
     if (change !== undefined) leader.propose(change);
   }
 
-  /** Sometimes injects a fault during a change of the witness key. Such a change takes three seconds here, so few accidents would hit one by chance. */
+  /**
+   * Sometimes injects a fault during a change of the witness key. Such a change takes three seconds here, so
+   * few accidents would hit one by chance.
+   */
   async #injectDuringChange(machines: readonly Machine[]): Promise<void> {
     const { prng } = this.world;
     if (randomChance(prng, 0.5)) return;

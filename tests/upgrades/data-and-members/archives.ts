@@ -10,7 +10,11 @@ export const RELEASES = ["c5cd317", "4edbb2b", "10c51d1", "71829f2", "c79b34b", 
 /** The directory with the archives of `make-data.ts`. */
 export const packed = join(repositoryRoot, "tests/upgrades/data-and-members/data");
 
-/** Packs a directory without its owners and times. @returns The path of the archive. */
+/**
+ * Packs a directory without its owners and times.
+ *
+ * @returns The path of the archive.
+ */
 export async function pack(directory: string, name: string): Promise<string> {
   const target = join(packed, name);
   const neutral = ["--sort=name", "--owner=0", "--group=0", "--mtime=@0"];

@@ -35,7 +35,11 @@ export async function addUsers(address: string): Promise<void> {
   await auth(address, "disable", {}, await enableUsers(address));
 }
 
-/** Turns authentication on for the users of `addUsers`. @returns A token of root. */
+/**
+ * Turns authentication on for the users of `addUsers`.
+ *
+ * @returns A token of root.
+ */
 export async function enableUsers(address: string): Promise<string> {
   await auth(address, "enable", {});
   return rootToken(address);
@@ -46,7 +50,11 @@ export async function rootToken(address: string): Promise<string> {
   return token as string;
 }
 
-/** Calls an operation below `/v3/auth/`. @returns Its response without the header. */
+/**
+ * Calls an operation below `/v3/auth/`.
+ *
+ * @returns Its response without the header.
+ */
 export async function auth(
   address: string,
   path: string,
@@ -60,7 +68,10 @@ export async function auth(
   return Object.fromEntries(Object.entries(json as object).filter(([field]) => field !== "header"));
 }
 
-/** Writes data of every kind: new, changed, deleted and recreated keys, leases, and a compaction in the middle. */
+/**
+ * Writes data of every kind: new, changed, deleted and recreated keys, leases, and a compaction in the
+ * middle.
+ */
 export async function playScene(client: EtcdClient): Promise<void> {
   const put = (key: string, value: string, lease = 0) =>
     client.put({ key: Buffer.from(key), value: Buffer.from(value), lease });

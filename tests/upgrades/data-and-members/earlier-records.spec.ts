@@ -92,7 +92,11 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-lineage.")))(
 describe.each(readdirSync(packed).filter((name) => name.includes("-recovered.")))(
   "the release of %s",
   (name) => {
-    /** Starts a member at new addresses. @param prepare Fills its data directory. */
+    /**
+     * Starts a member at new addresses.
+     *
+     * @param prepare Fills its data directory.
+     */
     async function started(prepare: (plan: MemberPlan) => Promise<unknown>): Promise<MemberCluster> {
       const members = await MemberCluster.plan({ members: 1 });
       await prepare(members.planOf("m1"));

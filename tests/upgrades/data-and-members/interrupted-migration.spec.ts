@@ -1,5 +1,5 @@
-// Goal: the data of every release open whole, whatever interrupts their migration. Method: a development cluster whose raft-node gets the
-// directory of the release back.
+// Goal: the data of every release open whole, whatever interrupts their migration. Method: a development
+// cluster whose raft-node gets the directory of the release back.
 import { cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -28,7 +28,10 @@ const IN_RECORD = [
 /** The first release kept no record. */
 const hasRecord = (nodeDir: string): boolean => existsSync(join(nodeDir, "founding.json"));
 
-/** @param interrupt Gets the cluster with its raft-node down, and a copy of the release's directory that it must put in place. */
+/**
+ * @param interrupt Gets the cluster with its raft-node down, and a copy of the release's directory that it
+ *   must put in place.
+ */
 async function expectWholeAfter(
   release: string,
   interrupt: (cluster: QuorateCluster, original: string, nodeDir: string) => Promise<void>,

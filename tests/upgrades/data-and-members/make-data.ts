@@ -14,8 +14,8 @@ import { backUpRecovered, writeRecords } from "./records-scenario";
 import { AS_STANDBY, letOneServeAlone, ownSite, startIn, switchTo } from "./topology-scenarios";
 
 /**
- * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with the expected
- * responses. Run it for each release, as the README here says, and commit the result.
+ * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with
+ * the expected responses. Run it for each release, as the README here says, and commit the result.
  *
  * @param built A workspace in which that commit is built already.
  */
@@ -57,7 +57,11 @@ async function makeData(commit: string, built: string | undefined): Promise<void
   await archiveCluster("records", { members: 1 }, (cluster, kept) => writeRecords(cluster, build, kept));
 }
 
-/** Writes to a cluster, and may put files into the directory `kept`. @returns What a later build must answer. */
+/**
+ * Writes to a cluster, and may put files into the directory `kept`.
+ *
+ * @returns What a later build must answer.
+ */
 type Scene = (cluster: QuorateCluster, kept: string) => Promise<object>;
 
 async function writeKeys(cluster: QuorateCluster): Promise<object> {
@@ -71,14 +75,19 @@ async function writeKeys(cluster: QuorateCluster): Promise<object> {
   }
 }
 
-/** Deletes files that are never read again: logs of the engine, its lock file, and the reserved disk space. */
+/**
+ * Deletes files that are never read again: logs of the engine, its lock file, and the reserved disk space.
+ */
 function dropReports(directory: string): void {
   for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
     if (/^(LOG(\.old.*)?|LOCK|ballast)$/.test(entry.name)) rmSync(join(entry.parentPath, entry.name));
   }
 }
 
-/** The timeline and the sources name the store of the backups. Its path becomes relative, so that the archive has no path of this machine. */
+/**
+ * The timeline and the sources name the store of the backups. Its path becomes relative, so that the archive
+ * has no path of this machine.
+ */
 function dropPath(directory: string): void {
   for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
     const path = join(directory, name);

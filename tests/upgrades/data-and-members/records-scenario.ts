@@ -34,7 +34,11 @@ export interface Contents {
 
 export const QUEUE = "mails";
 
-/** Runs a command of `quorate` against a cluster. @returns Its output. */
+/**
+ * Runs a command of `quorate` against a cluster.
+ *
+ * @returns Its output.
+ */
 export function ask(
   cluster: QuorateCluster,
   words: readonly string[],
@@ -44,8 +48,8 @@ export function ask(
 }
 
 /**
- * Writes a queue, a quota and a timeline with the commands and the client library of `build`. Puts backups and an export into `kept`,
- * each in its newest format.
+ * Writes a queue, a quota and a timeline with the commands and the client library of `build`. Puts backups
+ * and an export into `kept`, each in its newest format.
  */
 export async function writeRecords(cluster: QuorateCluster, build: string, kept: string): Promise<Records> {
   const command = (...words: readonly string[]): Promise<string> => ask(cluster, words, build);
@@ -67,7 +71,10 @@ export async function writeRecords(cluster: QuorateCluster, build: string, kept:
   return { contents: await contentsOf(cluster, build), events };
 }
 
-/** Recovers a member of `build`, and puts a backup of it into `kept`. The lineage of that backup names the replaced cluster. */
+/**
+ * Recovers a member of `build`, and puts a backup of it into `kept`. The lineage of that backup names the
+ * replaced cluster.
+ */
 export async function backUpRecovered(build: string, kept: string): Promise<Ancestor> {
   const program = serviceMain("quorate", build);
   await using cluster = await MemberCluster.plan({ members: 1, program });

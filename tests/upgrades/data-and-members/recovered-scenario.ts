@@ -13,8 +13,9 @@ import { addUsers, observe, playScene, type Observation } from "./data-scenario"
 const WAIT = { withinMs: 60_000 };
 
 /**
- * Recovers one of three members of `build`, and writes to it under a continuous backup. Puts its data directory into `kept/data`, and the
- * backups into `kept/backups`. The directory has the files of a recovery, and still waits for two voters.
+ * Recovers one of three members of `build`, and writes to it under a continuous backup. Puts its data
+ * directory into `kept/data`, and the backups into `kept/backups`. The directory has the files of a recovery,
+ * and still waits for two voters.
  */
 export async function writeRecoveredMember(build: string, kept: string): Promise<Observation> {
   const program = serviceMain("quorate", build);

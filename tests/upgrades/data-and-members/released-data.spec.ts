@@ -9,8 +9,8 @@ import { declareOpening, isOfRelease, SCENES } from "./open-data";
 
 describe.each(SCENES.filter(isOfRelease))("data of a release: %s", declareOpening);
 
-// A key of 300,000 bytes ended every member of c5cd317 that applied it, and each restart applied it again. The archive has the data of
-// three such members, and the keys whose writes they had acknowledged.
+// A key of 300,000 bytes ended every member of c5cd317 that applied it, and each restart applied it again.
+// The archive has the data of three such members, and the keys whose writes they had acknowledged.
 describe("a cluster that an earlier build could no longer run", () => {
   it("starts with this build and has all acknowledged writes", async () => {
     const directory = await unpacked("c5cd317-long-key.tar.gz");

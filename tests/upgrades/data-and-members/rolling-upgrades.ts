@@ -24,7 +24,11 @@ const ALL = ["m1", "m2", "m3"];
 const WITHIN_MS = 60_000;
 const present = serviceMain("quorate");
 
-/** Restarts a member with this build, under writes through another one. Checks that none is lost. @param meanwhile Runs before they stop. */
+/**
+ * Restarts a member with this build, under writes through another one. Checks that none is lost.
+ *
+ * @param meanwhile Runs before they stop.
+ */
 async function upgrade(
   cluster: SecuredMembers,
   name: string,
@@ -102,7 +106,8 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
   release.scenario("is upgraded at cluster version 1, with one initial member down", async () => {
     await using cluster = await SecuredMembers.plan({ members: 3, program: release.program });
     const { members, operator } = cluster;
-    // m3 agrees to begin the cluster, but never gets its log. So the leader waits for it with the first raise.
+    // m3 agrees to begin the cluster, but never gets its log. So the leader waits for it with the first
+    // raise.
     const { flags, dataDir } = members.planOf("m3");
     stallSyncs(dataDir, { part: "member/raft" });
     members.replan("m3", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
@@ -189,7 +194,8 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
   });
 
   release.scenario("is upgraded one service at a time, with separate services", async () => {
-    // The supervisor reads the members' records, so it must be of this build. The release begins the cluster anew under it.
+    // The supervisor reads the members' records, so it must be of this build. The release begins the cluster
+    // anew under it.
     await using cluster = await QuorateCluster.start({ members: 3 });
     await using released = new OtherBuild(release.workspace, cluster);
     const order = [...cluster.members, "fanout1", "gateway1"];

@@ -15,8 +15,9 @@ export const AS_STANDBY = { QUORATE_STANDBY: "true" };
 export const WITNESS = "witness";
 
 /**
- * Starts a cluster whose processes have this working directory. The members store the absolute address of their witness, but an archive
- * is unpacked in a new place each time. So that address leads through the working directory.
+ * Starts a cluster whose processes have this working directory. The members store the absolute address of
+ * their witness, but an archive is unpacked in a new place each time. So that address leads through the
+ * working directory.
  */
 export async function startIn(directory: string, options: QuorateOptions): Promise<QuorateCluster> {
   const before = process.cwd();
@@ -41,7 +42,11 @@ export function ownSite(member: string): readonly string[] {
   return ["--standby", "--site", member];
 }
 
-/** Makes a standby the only voter. @param processes Starts the standby again, with the flags of `ownSite`. */
+/**
+ * Makes a standby the only voter.
+ *
+ * @param processes Starts the standby again, with the flags of `ownSite`.
+ */
 export async function switchTo(
   cluster: QuorateCluster,
   standby: string,

@@ -11,8 +11,8 @@ import { SecuredMembers } from "../../harness/secured-members";
 import { ReleasedBuild, start } from "./released-build";
 import { lastCommit } from "../../harness/earlier-build";
 
-// Goal: this build finishes the recovery, healing or takeover that a release has begun. The directories of members hold their addresses, so the
-// release writes them during the test.
+// Goal: this build finishes the recovery, healing or takeover that a release has begun. The directories of
+// members hold their addresses, so the release writes them during the test.
 
 const ALL = ["m1", "m2", "m3"];
 const present = serviceMain("quorate");
@@ -187,7 +187,10 @@ describe.each([
   });
 });
 
-/** Kills `quorate recover` of 10c51d1d after it has written its order. The directory's lock keeps it from going further. */
+/**
+ * Kills `quorate recover` of 10c51d1d after it has written its order. The directory's lock keeps it from
+ * going further.
+ */
 async function leaveOrder(cluster: SecuredMembers, name: string): Promise<void> {
   await using cleanUp = new AsyncDisposableStack();
   const holder = spawn("flock", ["--no-fork", cluster.pathOf(name, "recovery.lock"), "cat"]);

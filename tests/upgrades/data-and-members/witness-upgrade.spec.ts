@@ -1,5 +1,5 @@
-// Goal: two members with a witness keep their fault tolerance during an upgrade. Method: real processes of both builds, with
-// TLS and users, under writes.
+// Goal: two members with a witness keep their fault tolerance during an upgrade. Method: real processes of
+// both builds, with TLS and users, under writes.
 import { join } from "node:path";
 
 import { WriteLoad } from "../../e2e/support/write-load";
@@ -22,7 +22,10 @@ describe("two members of the last release with a witness", () => {
     const { members, operator } = cluster;
     const object = async (): Promise<string> => join(store.path, await untilOneObject(cluster, store.path));
 
-    /** Takes a member down and starts it again, while the other one takes writes. The claimed object must be replaced. */
+    /**
+     * Takes a member down and starts it again, while the other one takes writes. The claimed object must be
+     * replaced.
+     */
     const interrupt = async (
       name: string,
       takeDown: () => Promise<unknown>,

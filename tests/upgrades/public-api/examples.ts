@@ -10,7 +10,10 @@ import { read } from "./release";
 /** The pages with programs. */
 const PAGES = ["README.md", "libs/client/README.md", "docs/tasks/clients/*.md", "docs/tasks/production.md"];
 
-/** Writes the programs of a release's manual to files, and returns their paths. A program begins with an import. */
+/**
+ * Writes the programs of a release's manual to files, and returns their paths. A program begins with an
+ * import.
+ */
 export function examplesOf(root: string): string[] {
   return globSync(PAGES, { cwd: root })
     .sort()
@@ -25,7 +28,11 @@ export function examplesOf(root: string): string[] {
     });
 }
 
-/** Runs programs in their order against a new cluster of this build. @returns A line for each that fails. */
+/**
+ * Runs programs in their order against a new cluster of this build.
+ *
+ * @returns A line for each that fails.
+ */
 export async function failuresOf(examples: readonly string[]): Promise<string[]> {
   await using cluster = await QuorateCluster.start({ members: 1 });
   const failures: string[] = [];

@@ -38,7 +38,9 @@ export function namesInReference(root: string): string[] {
   );
 }
 
-/** Starts the command line, which prints its commands and flags in place of parsing. Hidden ones count too. */
+/**
+ * Starts the command line, which prints its commands and flags in place of parsing. Hidden ones count too.
+ */
 const PRINT_COMMANDS = `
 const namesOf = (command, above) => [command.name(), ...command.aliases()].flatMap((name) => [
   above + name,

@@ -25,7 +25,11 @@ const { getSourceFile } = host;
 host.getSourceFile = (path, ...rest) =>
   parsed.get(path) ?? parsed.set(path, getSourceFile(path, ...rest)).get(path);
 
-/** Compiles files against today's packages. @returns The mistakes in these files, each with its line of code. */
+/**
+ * Compiles files against today's packages.
+ *
+ * @returns The mistakes in these files, each with its line of code.
+ */
 export function mistakesIn(files: readonly string[]): string[] {
   const program = ts.createProgram(files, OPTIONS, host);
   return files.flatMap((path) => {
@@ -37,7 +41,10 @@ export function mistakesIn(files: readonly string[]): string[] {
   });
 }
 
-/** Compares what the packages of the release in `root` export with today's. Names that it has tagged as outdated don't count. */
+/**
+ * Compares what the packages of the release in `root` export with today's. Names that it has tagged as
+ * outdated don't count.
+ */
 export function compareExports(root: string): { readonly compared: number; readonly findings: string[] } {
   const entries = ENTRIES.map(([old, now]) => [join(root, old), join(repositoryRoot, now)] as const);
   const paths = { "@quorate/*": [join(root, "libs/*/src/index.ts")] };
@@ -67,8 +74,9 @@ export function compareExports(root: string): { readonly compared: number; reado
 }
 
 /**
- * Walks through an old and a new type side by side. The compiler can't compare them as a whole: to it, two copies of a class with
- * private fields always differ. An input, which a program gives, may get wider. A result may get narrower.
+ * Walks through an old and a new type side by side. The compiler can't compare them as a whole: to it, two
+ * copies of a class with private fields always differ. An input, which a program gives, may get wider. A
+ * result may get narrower.
  */
 class Comparison {
   readonly findings: string[] = [];
@@ -80,7 +88,10 @@ class Comparison {
     private readonly exported: ReadonlySet<ts.Symbol>,
   ) {}
 
-  /** A program can both make and read an object of an exported type, so its fields must stay, and stay required. */
+  /**
+   * A program can both make and read an object of an exported type, so its fields must stay, and stay
+   * required.
+   */
   fields(old: ts.Type, now: ts.Type, place: string): void {
     const today = membersOf(now);
     for (const [name, { flags }] of isObject(old) ? membersOf(old) : []) {
@@ -169,7 +180,10 @@ class Comparison {
     }
   }
 
-  /** Only the library can call a constructor that needs one of its classes or interfaces which it doesn't export. */
+  /**
+   * Only the library can call a constructor that needs one of its classes or interfaces which it doesn't
+   * export.
+   */
   #needsInternals(signature: ts.Signature): boolean {
     return signature.parameters
       .slice(0, this.#requiredBy(signature))
@@ -214,7 +228,10 @@ const partsOf = (type: ts.Type): ts.Type[] => (type.isUnion() ? type.types : [ty
 const isObject = (type: ts.Type): boolean =>
   (type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection)) !== 0;
 
-/** The public members by name. The compiler's name of a symbol such as `Symbol.dispose` ends with a number that varies. */
+/**
+ * The public members by name. The compiler's name of a symbol such as `Symbol.dispose` ends with a number
+ * that varies.
+ */
 function membersOf(type: ts.Type): Map<string, ts.Symbol> {
   const isPublic = ({ name, valueDeclaration }: ts.Symbol): boolean =>
     !name.startsWith("#") &&

@@ -29,7 +29,10 @@ const UNFINISHED_DIRECTORY = ".unfinished";
 /** The file of an unfinished blob: the first segment of its name and a UUID. */
 const UNFINISHED_FILE = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const READ_BYTES = 256 * 1024;
-/** The error codes of file systems without hard links. Many network shares have none: SMB, FAT, and some NFS servers. */
+/**
+ * The error codes of file systems without hard links. Many network shares have none: SMB, FAT, and some NFS
+ * servers.
+ */
 const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EPERM",
   "ENOTSUP",
@@ -39,7 +42,10 @@ const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EACCES",
   "EMLINK",
 ];
-/** The error codes of file systems that can't sync a directory. They, or their server, save its changes at once. */
+/**
+ * The error codes of file systems that can't sync a directory. They, or their server, save its changes at
+ * once.
+ */
 const NO_DIRECTORY_SYNC_CODES: readonly unknown[] = [
   ...["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF", "EISDIR", "EPERM", "EACCES"],
 ];
@@ -73,7 +79,11 @@ export class DirectoryBlobStore implements BlobStore {
     return await DirectoryBlobStore.openExisting(root, hardLink);
   }
 
-  /** Creates nothing. @throws {BlobStoreError} There is no such directory. */
+  /**
+   * Creates nothing.
+   *
+   * @throws {BlobStoreError} There is no such directory.
+   */
   static async openExisting(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const root = resolve(path);
     const info = await stat(root).catch((error: unknown) => {
@@ -170,15 +180,21 @@ export class DirectoryBlobStore implements BlobStore {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /** Gives a complete file its name. @throws An error with the code `EEXIST`, if there is a file with this name. */
+  /**
+   * Gives a complete file its name.
+   *
+   * @throws An error with the code `EEXIST`, if there is a file with this name.
+   */
   async #publish(name: string, from: string, owner: Owner | undefined): Promise<void> {
     const to = join(this.location, name);
     try {
-      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
+      // Fails if the file exists, unlike `rename`.
+      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to));
     } catch (error) {
       if (!NO_HARD_LINK_CODES.includes(errnoCodeOf(error))) throw error;
     }
-    // Without hard links, a second file reserves the name. So nobody can create the blob between the check and `rename`.
+    // Without hard links, a second file reserves the name. So nobody can create the blob between the check
+    // and `rename`.
     const reservation = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
     await (await createFile(reservation, owner)).close();
     try {
@@ -216,7 +232,10 @@ export class DirectoryBlobStore implements BlobStore {
     return bytes;
   }
 
-  /** Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then it is created again. */
+  /**
+   * Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then
+   * it is created again.
+   */
   async #createInDirectory<T>(
     directory: string,
     owner: Owner | undefined,
@@ -274,7 +293,10 @@ async function createFile(path: string, owner: Owner | undefined): Promise<FileH
   return file;
 }
 
-/** The file that reserves the name of a blob. It is named like an unfinished one, so that `sweep` deletes it after its writer died. */
+/**
+ * The file that reserves the name of a blob. It is named like an unfinished one, so that `sweep` deletes it
+ * after its writer died.
+ */
 function reservationFileName(name: string): string {
   const digits = createHash("sha256").update(name).digest("hex");
   const uuid = [
@@ -315,7 +337,10 @@ function ignoreDiskFull(error: unknown): void {
   if (!isDiskFull(error)) throw error;
 }
 
-/** Creates a directory recursively. Node reports that as "no such file" if the disk is full or read-only. Creating only the missing directory then reveals the real error. */
+/**
+ * Creates a directory recursively. Node reports that as "no such file" if the disk is full or read-only.
+ * Creating only the missing directory then reveals the real error.
+ */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });

@@ -8,7 +8,10 @@ import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
 export class DirectoryListing {
-  /** Whether opening is denied, cached by owner, group and mode. Thousands of files share these, so only one of them is tried. */
+  /**
+   * Whether opening is denied, cached by owner, group and mode. Thousands of files share these, so only one
+   * of them is tried.
+   */
   readonly #isDenied = new Map<string, boolean>();
 
   constructor(
@@ -36,7 +39,8 @@ export class DirectoryListing {
     const { root: place, prefix } = this;
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
-    // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
+    // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error
+    // would be blamed on each of its subdirectories.
     const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(
       ignoreMissing,
     );
@@ -62,7 +66,10 @@ export class DirectoryListing {
     return undefined;
   }
 
-  /** Whether this process is denied a file. The mode alone can't prove that, because of ACLs and capabilities. And on NFS, root may have no rights at all. */
+  /**
+   * Whether this process is denied a file. The mode alone can't prove that, because of ACLs and capabilities.
+   * And on NFS, root may have no rights at all.
+   */
   async #mayBeUnreadable(name: string, { uid, gid, mode }: Stats): Promise<boolean> {
     const needed = uid === process.geteuid?.() ? 0o400 : 0o044;
     if ((mode & needed) === needed) return false;
@@ -73,7 +80,10 @@ export class DirectoryListing {
   }
 }
 
-/** Whether opening a file is denied, or `undefined` if it fails for another reason. `access` would check the real user, not the effective one. */
+/**
+ * Whether opening a file is denied, or `undefined` if it fails for another reason. `access` would check the
+ * real user, not the effective one.
+ */
 async function isOpenDenied(path: string): Promise<boolean | undefined> {
   try {
     await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();

@@ -1,4 +1,6 @@
-// Blobs are readable only by their owner. If root made a backup by hand and stayed its owner, the agent's user could neither restore nor remove it. So whatever root creates first gets the owner of the target, and only then its final name. It is never visible with the wrong owner, even after a crash.
+// Blobs are readable only by their owner. If root made a backup by hand and stayed its owner, the agent's
+// user could neither restore nor remove it. So whatever root creates first gets the owner of the target, and
+// only then its final name. It is never visible with the wrong owner, even after a crash.
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
@@ -15,7 +17,8 @@ function isRoot(): boolean {
 }
 
 /**
- * Returns the owner for a new blob: that of its top directory, or else that of `root`. `undefined` means that this process stays the owner.
+ * Returns the owner for a new blob: that of its top directory, or else that of `root`. `undefined` means that
+ * this process stays the owner.
  *
  * @param unfinished The directory in which the blob is written before it gets its name.
  */
@@ -36,7 +39,10 @@ export async function ownerOfNewBlob(
   return owner?.uid === 0 && owner.gid === process.getegid?.() ? undefined : owner;
 }
 
-/** Changes the owner of a file, and ignores a failure. Many network shares refuse this and choose the owner themselves. A backup with another owner is better than none. */
+/**
+ * Changes the owner of a file, and ignores a failure. Many network shares refuse this and choose the owner
+ * themselves. A backup with another owner is better than none.
+ */
 export async function tryChown(owner: Owner | undefined, file: FileHandle): Promise<void> {
   if (owner !== undefined) await file.chown(owner.uid, owner.gid).catch(() => undefined);
 }
@@ -63,7 +69,8 @@ export async function makeOwnedDirectories(owner: Owner, root: string, relativeP
 
 async function makeOwnedDirectory(owner: Owner, path: string): Promise<void> {
   await mkdir(path, { mode: 0o700 });
-  // Changes the owner through a handle, because the owner of the target could swap the directory for a symbolic link.
+  // Changes the owner through a handle, because the owner of the target could swap the directory for a
+  // symbolic link.
   await using directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
   await tryChown(owner, directory);
 }

@@ -38,7 +38,10 @@ export class BlobStoreError extends Error {
   }
 }
 
-/** The store works, but refuses one blob or directory: for its permissions, its storage class or a fault of the disk. */
+/**
+ * The store works, but refuses one blob or directory: for its permissions, its storage class or a fault of
+ * the disk.
+ */
 export class BlobUnreadableError extends BlobStoreError {
   override readonly name = "BlobUnreadableError";
 

@@ -5,15 +5,18 @@ import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobStoreError } from "./errors";
 
 interface OpenOptions {
-  /** A missing directory is made by the first write. Otherwise it is an error, so that a mistyped address is noticed. */
+  /**
+   * A missing directory is made by the first write. Otherwise it is an error, so that a mistyped address is
+   * noticed.
+   */
   readonly create?: boolean;
   /** Called for each setting that is ignored. */
   readonly warn?: (text: string) => void;
 }
 
 /**
- * Opens a store by its address: a path, `file:///path`, or `s3://bucket/prefix?endpoint=https://host:port&region=…` with the
- * credentials of the AWS tools.
+ * Opens a store by its address: a path, `file:///path`, or
+ * `s3://bucket/prefix?endpoint=https://host:port&region=…` with the credentials of the AWS tools.
  *
  * @throws {BlobStoreError} There is no such store.
  */
@@ -21,7 +24,11 @@ export async function openBlobStore(address: string, options: OpenOptions = {}):
   return await (await locateBlobStore(address, options)).open();
 }
 
-/** Reads an address for {@link openBlobStore}, without a request to the store. @throws {BlobStoreError} The address is invalid. */
+/**
+ * Reads an address for {@link openBlobStore}, without a request to the store.
+ *
+ * @throws {BlobStoreError} The address is invalid.
+ */
 export async function locateBlobStore(
   address: string,
   { create = false, warn }: OpenOptions = {},

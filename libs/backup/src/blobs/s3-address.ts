@@ -1,4 +1,7 @@
-/** Returns why an `s3://` URL is no address of a bucket. It looks only at the text, so it needs neither the SDK nor the machine's settings. */
+/**
+ * Returns why an `s3://` URL is no address of a bucket. It looks only at the text, so it needs neither the
+ * SDK nor the machine's settings.
+ */
 export function s3AddressProblem(url: URL): string | undefined {
   // Many tools show addresses, so these must not hold credentials.
   if (url.username !== "" || url.password !== "")

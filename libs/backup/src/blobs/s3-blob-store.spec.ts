@@ -202,7 +202,9 @@ describe("a bucket in another region", () => {
 });
 
 describe("a user who may list only the prefix", () => {
-  /** As Amazon does, it answers 403 for the bucket and for a missing object. This user may not read `secret`. */
+  /**
+   * As Amazon does, it answers 403 for the bucket and for a missing object. This user may not read `secret`.
+   */
   const keys = new Set(["mine/ab", "mine/secret"]);
   const bucket = createHttpServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url!, "http://localhost");

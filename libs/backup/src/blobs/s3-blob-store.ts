@@ -46,7 +46,10 @@ export class S3BlobStore implements BlobStore {
     this.location = bucket.location;
   }
 
-  /** @throws {BlobStoreError} The address is wrong, there is no such bucket, or the credentials don't allow its use. */
+  /**
+   * @throws {BlobStoreError} The address is wrong, there is no such bucket, or the credentials don't allow
+   *   its use.
+   */
   static async open(address: URL, limits: Partial<S3Limits> = {}): Promise<BlobStore> {
     return await (await S3BlobStore.locate(address, limits)).open();
   }
@@ -248,7 +251,8 @@ export class S3BlobStore implements BlobStore {
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // If the response to a successful attempt was lost, the next one finds no upload. There was no such blob before.
+          // If the response to a successful attempt was lost, the next one finds no upload. There was no such
+          // blob before.
           if ((await this.#stat(name))?.bytes !== bytes) throw error;
         });
     } catch (error) {

@@ -22,9 +22,15 @@ import { resolveS3Config, type KeyProvider, type S3Config } from "./s3-config";
 import { S3RetryTracker, type RetryStatus } from "./s3-retry-tracker";
 
 export interface S3Limits {
-  /** A request is aborted after this many milliseconds without traffic. A slow transfer has no overall time limit. */
+  /**
+   * A request is aborted after this many milliseconds without traffic. A slow transfer has no overall time
+   * limit.
+   */
   readonly idleMs: number;
-  /** The idle limit while a server completes a multipart upload, or scans delete markers for a listing. Either may take minutes without any traffic. */
+  /**
+   * The idle limit while a server completes a multipart upload, or scans delete markers for a listing. Either
+   * may take minutes without any traffic.
+   */
   readonly slowIdleMs: number;
   /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
@@ -33,7 +39,10 @@ export interface S3Limits {
 }
 
 const LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/** Extra hedging delay per byte: the time that a body needs at 500 KB/s. A second copy would only slow down a link that is busy with the first. */
+/**
+ * Extra hedging delay per byte: the time that a body needs at 500 KB/s. A second copy would only slow down a
+ * link that is busy with the first.
+ */
 const HEDGE_MS_PER_BYTE = 0.002;
 /** With so many attempts, requests survive a server that is away for about a minute. */
 const ATTEMPTS_MAX = 10;
@@ -42,7 +51,10 @@ const PAUSE_MS_MAX = 20_000;
 const OPEN_ATTEMPTS_MAX = 3;
 
 const NOT_FOUND_CODES = ["NoSuchKey", "NoSuchBucket", "NotFound"];
-/** Transient failures in addition to those that the SDK knows: status codes of proxies, corrupt transfers and broken connections. */
+/**
+ * Transient failures in addition to those that the SDK knows: status codes of proxies, corrupt transfers and
+ * broken connections.
+ */
 const TRANSIENT_CODES: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
   ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
@@ -71,7 +83,10 @@ export interface S3RetryOptions {
 export interface UnopenedS3Bucket extends Omit<UnopenedBlobStore, "open"> {
   /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
   open(): Promise<S3Bucket>;
-  /** Opens the bucket with the prefix still percent-encoded, such as `a%20b` for `a b`. `undefined` if the prefix has no escapes. */
+  /**
+   * Opens the bucket with the prefix still percent-encoded, such as `a%20b` for `a b`. `undefined` if the
+   * prefix has no escapes.
+   */
   readonly openEscaped: (() => Promise<S3Bucket>) | undefined;
 }
 
@@ -90,7 +105,10 @@ export class S3Bucket implements AsyncDisposable {
   private constructor(
     config: S3Config,
     private readonly limits: S3Limits,
-    /** Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being opened. */
+    /**
+     * Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being
+     * opened.
+     */
     readonly retryTracker: S3RetryTracker,
   ) {
     this.location = describeLocation(config);
@@ -123,7 +141,10 @@ export class S3Bucket implements AsyncDisposable {
     };
   }
 
-  /** Opens the bucket, and switches once to its real region if S3 reports another one. The SDK would follow that redirect again for every request. */
+  /**
+   * Opens the bucket, and switches once to its real region if S3 reports another one. The SDK would follow
+   * that redirect again for every request.
+   */
   static async #openAt(
     config: S3Config,
     limits: S3Limits,
@@ -153,7 +174,9 @@ export class S3Bucket implements AsyncDisposable {
     }
   }
 
-  /** `HeadBucket` needs the permission to list the whole bucket, and a user may have it only for the prefix. */
+  /**
+   * `HeadBucket` needs the permission to list the whole bucket, and a user may have it only for the prefix.
+   */
   async #checkBucket(): Promise<void> {
     const { Bucket, Key: Prefix } = this.object("");
     try {
@@ -172,7 +195,10 @@ export class S3Bucket implements AsyncDisposable {
     this.#slowRequestClients.destroy();
   }
 
-  /** Whether an error means that the object doesn't exist. If the user may not list the whole bucket, S3 responds to a missing object with 403, not 404. Listing the object's name then tells the two cases apart. */
+  /**
+   * Whether an error means that the object doesn't exist. If the user may not list the whole bucket, S3
+   * responds to a missing object with 403, not 404. Listing the object's name then tells the two cases apart.
+   */
   async meansMissing(error: unknown, name: string, attemptsMax?: number): Promise<boolean> {
     if (!isForbidden(error)) return hasCode(error, NOT_FOUND_CODES);
     const { Bucket, Key } = this.object(name);
@@ -187,7 +213,11 @@ export class S3Bucket implements AsyncDisposable {
     return { Bucket: this.#bucket, Key: `${this.#prefix}${name}` };
   }
 
-  /** Sends a request, and repeats it after temporary failures. @throws {BlobStoreError} Its cause is the error of the SDK. */
+  /**
+   * Sends a request, and repeats it after temporary failures.
+   *
+   * @throws {BlobStoreError} Its cause is the error of the SDK.
+   */
   async send<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
     command: Command<In, Out>,
     attemptsMax = ATTEMPTS_MAX,
@@ -202,9 +232,9 @@ export class S3Bucket implements AsyncDisposable {
   }
 
   /**
-   * Like {@link send}, for a request that may arrive twice. If an attempt has no response for a while, one more copy of the request is sent
-   * beside it. The first success counts, and the other copy is aborted. A failure waits for the other copy, because a server may refuse
-   * one of two writes to the same key.
+   * Like {@link send}, for a request that may arrive twice. If an attempt has no response for a while, one
+   * more copy of the request is sent beside it. The first success counts, and the other copy is aborted. A
+   * failure waits for the other copy, because a server may refuse one of two writes to the same key.
    *
    * @param bytes The size of the request's body.
    */
@@ -243,7 +273,11 @@ export class S3Bucket implements AsyncDisposable {
     }
   }
 
-  /** Pauses after a failure. @throws {BlobStoreError} There is to be no further attempt. */
+  /**
+   * Pauses after a failure.
+   *
+   * @throws {BlobStoreError} There is to be no further attempt.
+   */
   async awaitRetry(
     failure: Failure,
     attempt: number,
@@ -289,7 +323,10 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
-/** Whether a request gets the longer idle limit. A listing of a single key scans few delete markers, and a witness must not wait long for it. */
+/**
+ * Whether a request gets the longer idle limit. A listing of a single key scans few delete markers, and a
+ * witness must not wait long for it.
+ */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
@@ -299,7 +336,10 @@ function describeLocation({ bucket, prefix, endpoint }: S3Config): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
-/** Returns a hint about the proxy and the endpoint's path, if requests use them. The location in an error message shows neither, but either may be the cause. */
+/**
+ * Returns a hint about the proxy and the endpoint's path, if requests use them. The location in an error
+ * message shows neither, but either may be the cause.
+ */
 function connectionHint({ endpoint, region, connections }: S3Config): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
@@ -334,7 +374,10 @@ function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void>
   });
 }
 
-/** The SDK can't set the keys of a single request. So each provider gets a client, and all use the connections of the first. */
+/**
+ * The SDK can't set the keys of a single request. So each provider gets a client, and all use the connections
+ * of the first.
+ */
 class Clients {
   readonly #first: S3Client;
   readonly #byProvider = new WeakMap<KeyProvider, S3Client>();
@@ -381,7 +424,8 @@ function createClient(
     requestHandler:
       sharesWith?.config.requestHandler ??
       new ProxyChoosingHandler(connections, { connectionTimeout: connectMs, socketTimeout: idleMs }),
-    // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a long outage.
+    // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a
+    // long outage.
     maxAttempts: 1,
     // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.
     requestChecksumCalculation: "WHEN_REQUIRED",

@@ -49,7 +49,8 @@ const AMAZON_GLOBAL_HOSTS = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn
 const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
 
 /**
- * Parses an `s3://` address. Settings that it doesn't give come from the variables and files of the AWS tools.
+ * Parses an `s3://` address. Settings that it doesn't give come from the variables and files of the AWS
+ * tools.
  *
  * @throws {BlobStoreError}
  */
@@ -93,7 +94,10 @@ function unescaped(escapes: string): string {
   }
 }
 
-/** Returns the path that comes before the bucket in each request. Some providers show an endpoint with the bucket in it. */
+/**
+ * Returns the path that comes before the bucket in each request. Some providers show an endpoint with the
+ * bucket in it.
+ */
 function endpointBasePath(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
   if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host)))
@@ -113,7 +117,10 @@ function profileFiles(): ProfileFiles {
   };
 }
 
-/** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
+/**
+ * @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as
+ *   those of the machine.
+ */
 async function readActiveProfile(displayUrl: string, warn: (text: string) => void): Promise<Profile> {
   const files = profileFiles();
   const name = process.env["AWS_PROFILE"];
@@ -127,8 +134,8 @@ async function readActiveProfile(displayUrl: string, warn: (text: string) => voi
 }
 
 /**
- * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
- * web identity comes before the profile `default`.
+ * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come
+ * before `AWS_PROFILE`, and a web identity comes before the profile `default`.
  */
 async function createKeySource(region: string, connections: ConnectionSettings): Promise<KeySource> {
   const { env } = process;
@@ -150,7 +157,8 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     const readFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
     return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
   }
-  // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for that than this variable.
+  // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for
+  // that than this variable.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
   const readFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));

@@ -9,7 +9,10 @@ export interface ConnectionSettings {
   readonly proxies: Proxies | undefined;
 }
 
-/** A request handler for the SDK that chooses the proxy for each request. The host isn't known earlier, because the SDK derives it. */
+/**
+ * A request handler for the SDK that chooses the proxy for each request. The host isn't known earlier,
+ * because the SDK derives it.
+ */
 export class ProxyChoosingHandler {
   readonly #byProxy = new Map<string | undefined, NodeHttpHandler>();
 
@@ -38,7 +41,10 @@ export class ProxyChoosingHandler {
   }
 }
 
-/** Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant for another server does no harm. */
+/**
+ * Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant
+ * for another server does no harm.
+ */
 export async function createTrustContext(
   bundle: string | undefined,
   warn: (text: string) => void,

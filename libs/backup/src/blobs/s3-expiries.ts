@@ -11,7 +11,10 @@ export interface S3Expiry {
 /** The open buckets of this thread. */
 export const OPEN_BUCKETS = new Set<{ expiry(): S3Expiry | undefined }>();
 
-/** Returns the first expiry of the keys in use, if any has one. Regular calls keep the keys of an idle bucket renewed. */
+/**
+ * Returns the first expiry of the keys in use, if any has one. Regular calls keep the keys of an idle bucket
+ * renewed.
+ */
 export function s3Expiries(): S3Expiry[] {
   return [...OPEN_BUCKETS]
     .flatMap((bucket) => bucket.expiry() ?? [])

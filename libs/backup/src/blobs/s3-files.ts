@@ -1,11 +1,16 @@
-/** Lets a command open a bucket with the settings that a service uses for it, so that nobody has to look them up during a disaster. */
+/**
+ * Lets a command open a bucket with the settings that a service uses for it, so that nobody has to look them
+ * up during a disaster.
+ */
 import { access } from "node:fs/promises";
 import { devNull } from "node:os";
 import { resolve } from "node:path";
 import * as z from "zod";
 import { readProfile, type Profile } from "./s3-profile";
 
-/** The S3 settings of a service: paths and names, never a secret. Agents report them, and members store them. */
+/**
+ * The S3 settings of a service: paths and names, never a secret. Agents report them, and members store them.
+ */
 export const S3_FILES = z.object({
   credentialsFile: z.string().optional(),
   configFile: z.string().optional(),
@@ -18,7 +23,10 @@ export const S3_FILES = z.object({
 type Variables = Readonly<Record<string, string | undefined>>;
 
 export interface S3Files extends Readonly<z.infer<typeof S3_FILES>> {
-  /** All environment variables of a service on this machine, from its settings. They add its proxies and keys, which may be secret. */
+  /**
+   * All environment variables of a service on this machine, from its settings. They add its proxies and keys,
+   * which may be secret.
+   */
   readonly variables?: Variables | undefined;
 }
 
@@ -49,8 +57,9 @@ export function s3FilesFromEnv(env: Variables): S3Files | undefined {
 }
 
 /**
- * Sets the variables of the AWS tools until the result is disposed of. The service's endpoint and region always count, because they say
- * which bucket is meant. The operator's own credentials, CA and proxies stay, and missing files are left out.
+ * Sets the variables of the AWS tools until the result is disposed of. The service's endpoint and region
+ * always count, because they say which bucket is meant. The operator's own credentials, CA and proxies stay,
+ * and missing files are left out.
  */
 export async function useS3Files(files: S3Files | undefined, env = process.env): Promise<Disposable> {
   const added = Object.entries(files === undefined ? {} : await variablesFor(files, env)).filter(
@@ -67,7 +76,10 @@ export async function useS3Files(files: S3Files | undefined, env = process.env):
   };
 }
 
-/** Returns the environment variables for a service's settings. It passes on single values, not the files: those can name a program to run, and root must not run what the service's user has written. */
+/**
+ * Returns the environment variables for a service's settings. It passes on single values, not the files:
+ * those can name a program to run, and root must not run what the service's user has written.
+ */
 async function variablesFor(files: S3Files, ownEnv: Variables): Promise<Variables> {
   const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables = {} } = files;
   const profile = (await readProfile({ filepath, configFilepath }, files.profile ?? "default")) ?? {};

@@ -1,4 +1,7 @@
-// A credential provider of the AWS SDK caches keys without an expiry for ever, and the SDK caches the profile files. So rotated keys need a new provider. It can't simply replace the old one: a half-written secret looks like a complete one, and new keys may take a while to become valid. So the keys that the server last accepted stay as a fallback, until it accepts the new ones.
+// A credential provider of the AWS SDK caches keys without an expiry for ever, and the SDK caches the profile
+// files. So rotated keys need a new provider. It can't simply replace the old one: a half-written secret
+// looks like a complete one, and new keys may take a while to become valid. So the keys that the server last
+// accepted stay as a fallback, until it accepts the new ones.
 import { systemClock, type Clock } from "@quorate/base";
 import type { S3Expiry } from "./s3-expiries";
 import type { KeyProvider, KeySource } from "./s3-config";
@@ -6,9 +9,15 @@ import type { KeyProvider, KeySource } from "./s3-config";
 type Keys = Awaited<ReturnType<KeyProvider>>;
 
 const CHECK_FILES_MS = 1000;
-/** The minimum interval between calls of a provider, unless a file changes or a request needs keys. A provider may call STS or run a program. */
+/**
+ * The minimum interval between calls of a provider, unless a file changes or a request needs keys. A provider
+ * may call STS or run a program.
+ */
 const PROVIDER_POLL_MS = 10_000;
-/** Keys are overdue for renewal this long before they expire. The SDK renews them five minutes before or earlier. */
+/**
+ * Keys are overdue for renewal this long before they expire. The SDK renews them five minutes before or
+ * earlier.
+ */
 const OVERDUE_MS = 4 * 60_000;
 /** The same margin for keys that live only minutes, as a fraction of their lifetime. */
 const OVERDUE_FRACTION = 1 / 6;
@@ -33,7 +42,11 @@ export class S3Keys {
     this.#newest = source.credentials;
   }
 
-  /** Calls `send` with the newest keys, and with others if those are refused. @throws The error for the newest keys. */
+  /**
+   * Calls `send` with the newest keys, and with others if those are refused.
+   *
+   * @throws The error for the newest keys.
+   */
   async use<T>(send: (provider: KeyProvider) => Promise<T>): Promise<T> {
     this.#checkIfDue();
     const tried = new Set<KeyProvider>();
@@ -58,7 +71,10 @@ export class S3Keys {
     throw refusal;
   }
 
-  /** Returns the last known expiry of the keys, and renews them in the background. On its own, the SDK renews them only for a request. */
+  /**
+   * Returns the last known expiry of the keys, and renews them in the background. On its own, the SDK renews
+   * them only for a request.
+   */
   expiry(): S3Expiry | undefined {
     this.#checkIfDue();
     if (this.clock.now() - this.#polledAt >= PROVIDER_POLL_MS) {
@@ -118,7 +134,10 @@ function serializeKeys({ accessKeyId, secretAccessKey, sessionToken }: Keys): st
   return [accessKeyId, secretAccessKey, sessionToken].join();
 }
 
-/** Whether an error may mean that the keys were rejected. A response to HEAD has no error code, so only the status is used. An expired session token gets 400. */
+/**
+ * Whether an error may mean that the keys were rejected. A response to HEAD has no error code, so only the
+ * status is used. An expired session token gets 400.
+ */
 function mayBeAuthFailure(error: unknown): boolean {
   const { name, $response } = error as Error & { readonly $response?: { readonly statusCode: number } };
   return name === "CredentialsProviderError" || [400, 401, 403].includes($response?.statusCode ?? 0);

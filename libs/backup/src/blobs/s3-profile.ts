@@ -1,4 +1,7 @@
-/** Reads the profiles of the AWS tools with the SDK's own loader. It is imported lazily, so that only processes that use S3 wait for it. */
+/**
+ * Reads the profiles of the AWS tools with the SDK's own loader. It is imported lazily, so that only
+ * processes that use S3 wait for it.
+ */
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
@@ -27,7 +30,10 @@ export function homeProfileFiles(): ProfileFiles {
   );
 }
 
-/** Overrides the default profile files, for a process that changes its user and then can't read its home directory. */
+/**
+ * Overrides the default profile files, for a process that changes its user and then can't read its home
+ * directory.
+ */
 export function useHomeProfileFiles(files: ProfileFiles): void {
   homeFilesOverride = files;
 }
@@ -56,7 +62,8 @@ export async function readProfile(
 }
 
 /**
- * Throws if one of the files is too large, because the SDK reads a file of any size into memory. Other errors are left to the SDK.
+ * Throws if one of the files is too large, because the SDK reads a file of any size into memory. Other errors
+ * are left to the SDK.
  *
  * @throws {BlobStoreError}
  */

@@ -11,9 +11,11 @@ const KMS_ERROR_CODE = /^kms/i;
 const TRANSIENT_KMS_ERROR_CODE = /throttl|limit|timeout|unavailable|internal/i;
 
 /**
- * True if a GET has failed for a reason of that object: its permissions, its archive class or its encryption key.
+ * True if a GET has failed for a reason of that object: its permissions, its archive class or its encryption
+ * key.
  *
- * @param error Of a GET for an object that exists. After a 403 only a listing shows that, which also proves the credentials.
+ * @param error Of a GET for an object that exists. After a 403 only a listing shows that, which also proves
+ *   the credentials.
  */
 export function refusesOneObject(error: unknown): boolean {
   const { name = "", $response } = ((error as Error).cause ?? {}) as Partial<Failure>;

@@ -1,6 +1,6 @@
 /**
- * Backups of earlier builds say less about their history, and backups can't be rewritten. Each guess here needs the other backups of the
- * target, so none can be made while one manifest is read.
+ * Backups of earlier builds say less about their history, and backups can't be rewritten. Each guess here
+ * needs the other backups of the target, so none can be made while one manifest is read.
  */
 import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
 
@@ -15,7 +15,10 @@ interface Backup {
   readonly label?: object | undefined;
 }
 
-/** Returns, by cluster id, the lineage nonce (`mark`) to assume for backups of the earliest builds, which store none. It is that of the oldest cluster with this id. */
+/**
+ * Returns, by cluster id, the lineage nonce (`mark`) to assume for backups of the earliest builds, which
+ * store none. It is that of the oldest cluster with this id.
+ */
 export function oldestNoncesByCluster(
   backups: readonly Backup[],
   running: Lineage | undefined,
@@ -28,8 +31,8 @@ export function oldestNoncesByCluster(
 }
 
 /**
- * Returns the times of the backups that name no branch. They count as backups of the first branch. If that was abandoned, its latest backup
- * isn't the one with the highest revision.
+ * Returns the times of the backups that name no branch. They count as backups of the first branch. If that
+ * was abandoned, its latest backup isn't the one with the highest revision.
  */
 export function timesWithoutBranch(backups: readonly Backup[]): number[] {
   return backups
@@ -42,7 +45,11 @@ export function findFirstOrigin(backups: readonly Backup[]): Origin | undefined 
   return backups.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
 }
 
-/** Guesses where a successor forked, because a recovery by an earlier build recorded neither its fork nor its time. The guess is the ancestor's last backup before the successor began, provided that the successor has reached that backup's revision. */
+/**
+ * Guesses where a successor forked, because a recovery by an earlier build recorded neither its fork nor its
+ * time. The guess is the ancestor's last backup before the successor began, provided that the successor has
+ * reached that backup's revision.
+ */
 export function guessFork(
   ancestor: Ancestor,
   ancestorBackups: readonly Backup[],
@@ -54,7 +61,10 @@ export function guessFork(
   return { index: last.appliedIndex, revision: last.revision };
 }
 
-/** Returns the backups that a chain may consist of. An earlier build may have continued the chain of another cluster with the same id. */
+/**
+ * Returns the backups that a chain may consist of. An earlier build may have continued the chain of another
+ * cluster with the same id.
+ */
 export function chainCandidates<B>(histories: readonly { readonly ownBackups: readonly B[] }[]): B[] {
   return histories.flatMap(({ ownBackups: made }) => made);
 }

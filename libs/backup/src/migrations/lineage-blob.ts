@@ -1,4 +1,8 @@
-/** Formats 2 and 3 have no manifest fields for the history. They store it as a separate authenticated text: format 2 in the blob `lineage`, and format 3 in the manifest's field `lineageText`. A corrupt text is ignored, and the backup is usable without it. */
+/**
+ * Formats 2 and 3 have no manifest fields for the history. They store it as a separate authenticated text:
+ * format 2 in the blob `lineage`, and format 3 in the manifest's field `lineageText`. A corrupt text is
+ * ignored, and the backup is usable without it.
+ */
 import * as z from "zod";
 import type { BackupKey } from "../backup-key";
 import { HISTORY_FIELDS, type BackupLineage } from "../lineage";
@@ -6,7 +10,10 @@ import { isSealValid } from "../seal";
 
 const history = z.object(HISTORY_FIELDS);
 
-/** @param key That of the backup. Without it the blob of an encrypted backup is read but not authenticated, like its manifest. */
+/**
+ * @param key That of the backup. Without it the blob of an encrypted backup is read but not authenticated,
+ *   like its manifest.
+ */
 export function decodeLineageBlob(
   backup: { readonly id: string; readonly clusterId: bigint; readonly encryption: object | undefined },
   bytes: Uint8Array,

@@ -5,8 +5,8 @@ interface Location<Bucket> {
 }
 
 /**
- * Opens a bucket for backups. Builds of 0.1 stored those for `s3://bucket/a b` below `a%20b`. While only that prefix has objects, it stays
- * in use, so that the address still finds its backups.
+ * Opens a bucket for backups. Builds of 0.1 stored those for `s3://bucket/a b` below `a%20b`. While only that
+ * prefix has objects, it stays in use, so that the address still finds its backups.
  *
  * @throws {BlobStoreError}
  */

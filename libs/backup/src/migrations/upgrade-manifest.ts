@@ -1,6 +1,7 @@
 /**
- * Reads the manifests of formats 1 to 3. Format 2 is that of a chain, and format 3 that of a stream. Format 1 has the fields and the data of
- * format 2: the higher number only kept out builds that took two backups of one revision for equal.
+ * Reads the manifests of formats 1 to 3. Format 2 is that of a chain, and format 3 that of a stream. Format 1
+ * has the fields and the data of format 2: the higher number only kept out builds that took two backups of
+ * one revision for equal.
  */
 import * as z from "zod";
 import { packTimestamps } from "../packed-timestamps";
@@ -27,7 +28,10 @@ const streamManifestSchema = z.looseObject({
   lineageText: z.string(),
 });
 
-/** Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema refuses it. */
+/**
+ * Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema
+ * refuses it.
+ */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
   const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
   const streamFields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;

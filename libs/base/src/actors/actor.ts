@@ -1,14 +1,24 @@
 /**
- * Sends messages to an actor. The sender doesn't know if the actor runs in this thread, in this process or elsewhere.
+ * Sends messages to an actor. The sender doesn't know if the actor runs in this thread, in this process or
+ * elsewhere.
  */
 export interface ActorRef<M> {
-  /** Queues a message and returns at once. The actor handles the message later, when the scheduler next runs its mailbox. */
+  /**
+   * Queues a message and returns at once. The actor handles the message later, when the scheduler next runs
+   * its mailbox.
+   */
   tell(message: M): void;
 }
 
-/** Handles one message at a time, synchronously. State that was read before an `await` may be outdated after it. */
+/**
+ * Handles one message at a time, synchronously. State that was read before an `await` may be outdated after
+ * it.
+ */
 export interface Actor<M> {
   receive(message: M): void;
-  /** Called at the end of a turn: when the mailbox is empty, or after `turnMax` messages. Flush collected work here, so that a burst of messages costs only one write, one send and one sync. */
+  /**
+   * Called at the end of a turn: when the mailbox is empty, or after `turnMax` messages. Flush collected work
+   * here, so that a burst of messages costs only one write, one send and one sync.
+   */
   turnEnded?(): void;
 }

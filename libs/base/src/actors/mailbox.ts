@@ -7,15 +7,19 @@ export interface MailboxOptions {
   /** The actor's name, for error messages. */
   readonly name: string;
   /**
-   * The maximum number of waiting messages. One more is an invariant error, which ends the process, because an open
-   * mailbox never drops messages. So code that accepts work from outside must refuse it before the mailbox is full.
+   * The maximum number of waiting messages. One more is an invariant error, which ends the process, because
+   * an open mailbox never drops messages. So code that accepts work from outside must refuse it before the
+   * mailbox is full.
    */
   readonly capacity: number;
   /** How many messages the actor handles in one turn, before it yields to other tasks. */
   readonly turnMax: number;
 }
 
-/** Queues messages for one actor, and delivers them in batches. Each batch, called a turn, is one task of the scheduler. */
+/**
+ * Queues messages for one actor, and delivers them in batches. Each batch, called a turn, is one task of the
+ * scheduler.
+ */
 export class Mailbox<M> implements ActorRef<M> {
   readonly #queue = new Deque<M>();
   #scheduled = false;

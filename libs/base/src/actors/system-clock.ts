@@ -7,7 +7,10 @@ export const systemClock: Clock = {
   setTimer: startTimer,
 };
 
-/** Like `systemClock`, but its timers are unreferenced: they don't keep the thread alive. Use it only for delays of at most a minute. */
+/**
+ * Like `systemClock`, but its timers are unreferenced: they don't keep the thread alive. Use it only for
+ * delays of at most a minute.
+ */
 export const backgroundClock: Clock = {
   now: () => systemClock.now(),
   setTimer(milliseconds, fire) {
@@ -17,8 +20,14 @@ export const backgroundClock: Clock = {
   },
 };
 
-/** Runs a task with `setImmediate`, after pending I/O. So the task can handle all events of one event loop iteration as a batch. */
+/**
+ * Runs a task with `setImmediate`, after pending I/O. So the task can handle all events of one event loop
+ * iteration as a batch.
+ */
 export const systemScheduler: Scheduler = { post: (task) => void setImmediate(task) };
 
-/** Runs a task with `process.nextTick`, right after the current callback. That saves an event loop iteration, but no I/O is handled in between. */
+/**
+ * Runs a task with `process.nextTick`, right after the current callback. That saves an event loop iteration,
+ * but no I/O is handled in between.
+ */
 export const nextTickScheduler: Scheduler = { post: (task) => process.nextTick(task) };

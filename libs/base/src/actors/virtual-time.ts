@@ -8,8 +8,8 @@ interface ScheduledTask {
 }
 
 /**
- * Simulated time, which passes only in `step` and `advance`. The same calls always run tasks in the same order: by
- * time, and then in the order in which they were set. A posted task is a timer without delay.
+ * Simulated time, which passes only in `step` and `advance`. The same calls always run tasks in the same
+ * order: by time, and then in the order in which they were set. A posted task is a timer without delay.
  */
 export class VirtualTime implements Clock, Scheduler {
   #now = 0;
@@ -40,7 +40,11 @@ export class VirtualTime implements Clock, Scheduler {
     };
   }
 
-  /** Moves the time to the next task and runs it. @returns False if there is none. */
+  /**
+   * Moves the time to the next task and runs it.
+   *
+   * @returns False if there is none.
+   */
   step(): boolean {
     for (let scheduled = this.#pop(); scheduled !== undefined; scheduled = this.#pop()) {
       if (scheduled.cancelled) continue;
@@ -51,7 +55,10 @@ export class VirtualTime implements Clock, Scheduler {
     return false;
   }
 
-  /** Runs all tasks that are due within the next `durationMs`, and then sets the time to the end of this period. */
+  /**
+   * Runs all tasks that are due within the next `durationMs`, and then sets the time to the end of this
+   * period.
+   */
   advance(durationMs: number): void {
     const end = this.#now + durationMs;
     for (let next = this.#heap[0]; next !== undefined && next.dueAt <= end; next = this.#heap[0]) {

@@ -7,7 +7,10 @@ export interface ImportingAccount {
   readonly name: string;
   /** For each of its users, the subject token that identifies the user's inboxes. */
   readonly inboxTokens: readonly string[];
-  /** The key prefixes whose change events the account may subscribe to. Default: all events that are published. */
+  /**
+   * The key prefixes whose change events the account may subscribe to. Default: all events that are
+   * published.
+   */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -26,7 +29,11 @@ export interface ClusterAccount {
   readonly serverInboxTokens: readonly string[];
 }
 
-/** Returns the subjects that must be exported between the two accounts. Requests are exported as streams too, not as services. The broker then keeps their reply subjects, so a response may have several parts and take any time. No subject may match one of the other direction, or the broker finds an import cycle. */
+/**
+ * Returns the subjects that must be exported between the two accounts. Requests are exported as streams too,
+ * not as services. The broker then keeps their reply subjects, so a response may have several parts and take
+ * any time. No subject may match one of the other direction, or the broker finds an import cycle.
+ */
 export function accountStreams(own: ClusterAccount, other: ImportingAccount): AccountStream[] {
   const subjects = new Subjects(own.cluster);
   const permissions = other.inboxTokens.map((user) =>

@@ -1,9 +1,10 @@
 /**
  * Decides which secrets in the directory of `--nats-clients` give access.
  *
- * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, and
- * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
- * removed. Only an admitted file gives access, so a list that is missing or older than the secrets lets no removed application in.
+ * Deleting the secret of a removed application would not be enough: operators copy the directory over its
+ * older copy at each member, and the file would stay there. So `quorate broker-config` keeps a list beside
+ * the secrets, which says of each file whether it is admitted or removed. Only an admitted file gives access,
+ * so a list that is missing or older than the secrets lets no removed application in.
  *
  * Only `quorate init` asks the list to admit administrators.
  */
@@ -30,7 +31,8 @@ const LIST_LINE =
 const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
 
 /**
- * Writes `applications.txt`. It admits the secrets of `users`, and marks those of all other applications as removed.
+ * Writes `applications.txt`. It admits the secrets of `users`, and marks those of all other applications as
+ * removed.
  *
  * @param users The names of all users, such as `client-billing`.
  * @param earlierUsers The users of the previous run. Members may still have secrets that were deleted here.
@@ -61,11 +63,13 @@ export function writeSecretList(
 }
 
 /**
- * Returns the broker's users for the applications whose secrets are in `directory`. There are none if all were removed.
+ * Returns the broker's users for the applications whose secrets are in `directory`. There are none if all
+ * were removed.
  *
  * @param onUnlisted Gets each secret of an application that the list doesn't name.
  * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
- * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
+ * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets
+ *   are missing.
  */
 export function readApplicationLogins(
   directory: string,
@@ -107,7 +111,11 @@ export function readApplicationLogins(
   return [...applications, ...admins];
 }
 
-/** Returns the list in `directory`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */
+/**
+ * Returns the list in `directory`, if there is one.
+ *
+ * @throws {BrokerAccessError} It is incomplete or unreadable.
+ */
 export function readSecretList(directory: string): SecretList | undefined {
   const text = readListText(directory);
   if (text?.includes(LIST_END) === false)
@@ -126,7 +134,9 @@ export function readSecretList(directory: string): SecretList | undefined {
   return parseSecretList(text);
 }
 
-/** Parses the text of `applications.txt`. A file that is named twice is removed if one of its lines says so. */
+/**
+ * Parses the text of `applications.txt`. A file that is named twice is removed if one of its lines says so.
+ */
 function parseSecretList(text: string): SecretList {
   const list = new Map<string, "admitted" | "removed">();
   for (const line of linesWithoutComments(text)) {

@@ -16,9 +16,15 @@ export interface BrokerPlan {
   readonly routes?: RoutesPlan;
   /** A client with more unread bytes is disconnected. Default: 64 MiB. */
   readonly pendingBytesMax?: number;
-  /** The broker's limit of open files. It refuses clients before it has none left for other brokers. Default: no limit. */
+  /**
+   * The broker's limit of open files. It refuses clients before it has none left for other brokers. Default:
+   * no limit.
+   */
   readonly filesMax?: number | undefined;
-  /** The configuration block with the broker's users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
+  /**
+   * The configuration block with the broker's users. Messages from other brokers are not checked again.
+   * Default: everybody may use every subject.
+   */
   readonly users?: string | undefined;
 }
 
@@ -36,11 +42,14 @@ export interface RoutesPlan {
   /** Applications don't learn the addresses of other brokers. */
   readonly hidesBrokers?: boolean;
   /**
-   * From 2.10 on, a broker opens a pool of four connections to each other broker, and pings on all of them. Quorate's one account uses only
-   * one. True turns the pool off; earlier versions refuse that setting.
+   * From 2.10 on, a broker opens a pool of four connections to each other broker, and pings on all of them.
+   * Quorate's one account uses only one. True turns the pool off; earlier versions refuse that setting.
    */
   readonly withoutPool?: boolean;
-  /** If true, the broker sends its INFO to other brokers, but refuses their logins until {@link withOpenRoutes} is applied. */
+  /**
+   * If true, the broker sends its INFO to other brokers, but refuses their logins until
+   * {@link withOpenRoutes} is applied.
+   */
   readonly isLocked?: boolean;
 }
 
@@ -160,7 +169,10 @@ function authority(url: string): string {
   return withZoneSeparator(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
 }
 
-/** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */
+/**
+ * Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed
+ * here.
+ */
 export function quoted(text: string): string {
   return JSON.stringify(text);
 }

@@ -12,7 +12,9 @@ export interface PlannedLogin {
   readonly roles: readonly BrokerRole[];
   /** Member id in hex, for the role `node`; `*` allows any id. */
   readonly member?: string;
-  /** The key prefixes whose change events the user may subscribe to. Default: all events that are published. */
+  /**
+   * The key prefixes whose change events the user may subscribe to. Default: all events that are published.
+   */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -21,7 +23,10 @@ export interface BrokerUsers {
   readonly logins: readonly BrokerLogin[];
   /** Accepts connections without credentials, with the permissions of a client. */
   readonly allowsAnonymous: boolean;
-  /** The password with which the NATS proxy logs in connections that have no credentials. Default: the broker itself lets them in. */
+  /**
+   * The password with which the NATS proxy logs in connections that have no credentials. Default: the broker
+   * itself lets them in.
+   */
   readonly anonymousPassword?: string | undefined;
   /** Like `eventPrefixes` of a login, for connections without credentials. */
   readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
@@ -43,8 +48,8 @@ const REQUEST_GROUPS = [
 ];
 
 /**
- * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one account, so only
- * their permissions separate them.
+ * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one
+ * account, so only their permissions separate them.
  *
  * @throws {TypeError} Two keys have the same beginning, so these users would share their inboxes.
  */
@@ -73,7 +78,11 @@ export function formatBrokerUsers({
   return usesNoAuthUser ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
-/** Returns a configuration with other applications than before. @throws {TypeError} As {@link formatBrokerUsers}. */
+/**
+ * Returns a configuration with other applications than before.
+ *
+ * @throws {TypeError} As {@link formatBrokerUsers}.
+ */
 export function withApplications(
   config: string,
   cluster: ClusterName,
@@ -84,7 +93,11 @@ export function withApplications(
     .replace(/^ {2}users: \[$/m, (start) => [start, ...formatLogins(cluster, logins)].join("\n"));
 }
 
-/** Returns the same users for the block of an account. @throws {TypeError} As {@link formatBrokerUsers}. */
+/**
+ * Returns the same users for the block of an account.
+ *
+ * @throws {TypeError} As {@link formatBrokerUsers}.
+ */
 export function formatAccountUsers(cluster: ClusterName, logins: readonly BrokerLogin[]): string {
   return ["users: [", ...formatLogins(cluster, logins), "]", ""].join("\n");
 }
@@ -111,7 +124,9 @@ function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): str
 }
 
 /**
- * Returns the users of a development cluster's broker. Its applications can't read each other's responses or impersonate a service. Unlike at a member's broker, they have an operator's permissions, and may use subjects of their own.
+ * Returns the users of a development cluster's broker. Its applications can't read each other's responses or
+ * impersonate a service. Unlike at a member's broker, they have an operator's permissions, and may use
+ * subjects of their own.
  *
  * @param serviceKey The public key that all services share.
  * @param password The password with which the NATS proxy logs the applications in.
@@ -154,7 +169,8 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
-  // `SUBJECT >` stands for all queue groups. In a queue group, a member would get only some of its Raft messages.
+  // `SUBJECT >` stands for all queue groups. In a queue group, a member would get only some of its Raft
+  // messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }

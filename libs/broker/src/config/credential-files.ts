@@ -20,7 +20,8 @@ export function writeNewCredentials(path: string): string {
 }
 
 /**
- * Returns the public key of an existing secret. If there is none, writes a new one like {@link writeNewCredentials}.
+ * Returns the public key of an existing secret. If there is none, writes a new one like
+ * {@link writeNewCredentials}.
  *
  * @throws {BrokerAccessError} The existing file holds no secret of a user.
  */
@@ -33,14 +34,17 @@ export function secretFileNames(name: string): string[] {
   return ["creds", "password", "nkey"].map((kind) => `${name}.${kind}`);
 }
 
-/** Returns the path of a user's secret: an existing file in the directory, or else the path for a new nkey. */
+/**
+ * Returns the path of a user's secret: an existing file in the directory, or else the path for a new nkey.
+ */
 export function findSecretPath(directory: string, name: string): string {
   const paths = secretFileNames(name).map((file) => join(directory, file));
   return paths.find((path) => existsSync(path)) ?? paths.at(-1)!;
 }
 
 /**
- * Stores the key prefixes whose events an application may subscribe to, in a file beside its secret. A member needs them, because it writes the permissions of its own broker.
+ * Stores the key prefixes whose events an application may subscribe to, in a file beside its secret. A member
+ * needs them, because it writes the permissions of its own broker.
  *
  * @param prefixes `undefined` allows all events that are published.
  */

@@ -1,6 +1,9 @@
 import { parseCertificates, readBlocking, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
-/** Matches PEM files that Go can't read. Go skips a block that doesn't begin a line, as after a byte order mark, and doesn't know OpenSSL's TRUSTED blocks. */
+/**
+ * Matches PEM files that Go can't read. Go skips a block that doesn't begin a line, as after a byte order
+ * mark, and doesn't know OpenSSL's TRUSTED blocks.
+ */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
 const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521r1"]);
 

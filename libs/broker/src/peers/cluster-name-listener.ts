@@ -9,14 +9,21 @@ import { peerServerTls } from "./peer-tls";
 /** A broker's first line has a few hundred bytes. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** Learns the cluster's name from the brokers that connect to this member, by listening at its peer URLs before its own broker does. The other brokers keep dialing a member that has lost its data, and their CONNECT line names their cluster. They need the same certificates as for any connection between members. */
+/**
+ * Learns the cluster's name from the brokers that connect to this member, by listening at its peer URLs
+ * before its own broker does. The other brokers keep dialing a member that has lost its data, and their
+ * CONNECT line names their cluster. They need the same certificates as for any connection between members.
+ */
 export class ClusterNameListener implements Disposable {
   /** The cluster name that the last connecting broker has sent. */
   cluster: string | undefined;
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** @throws {ListenError} An address is taken. @throws {TlsFilesError} */
+  /**
+   * @throws {ListenError} An address is taken.
+   * @throws {TlsFilesError}
+   */
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
     const opened = (socket: Socket): void => this.#readClusterName(socket);
     for (const url of options.listenPeerUrls.map(effectiveUrlMapper(options, []))) {

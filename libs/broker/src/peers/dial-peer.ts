@@ -25,8 +25,9 @@ export function dialPeer(peerUrl: string, { tls, own }: PeerCaller, connected: (
 }
 
 /**
- * Returns the address of this member's peer URL, if a connection to `peerUrl` can come from there. The other member compares the source
- * with the certificate, and on a machine with several addresses the system may choose one that the certificate lacks.
+ * Returns the address of this member's peer URL, if a connection to `peerUrl` can come from there. The other
+ * member compares the source with the certificate, and on a machine with several addresses the system may
+ * choose one that the certificate lacks.
  */
 function chooseSourceAddress(peerUrl: string, own: PeerCaller["own"]): string | undefined {
   const family = isIP(parseListenUrl(peerUrl).host);

@@ -10,10 +10,15 @@ import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
 import { RouteList } from "./route-list";
 
 const CERTIFICATE_CHECK_MS = 1000;
-/** The cipher suites of TLS 1.3. A broker always accepts them, but demands a list of suites that isn't empty. */
+/**
+ * The cipher suites of TLS 1.3. A broker always accepts them, but demands a list of suites that isn't empty.
+ */
 const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-/** Creates routes for which the broker itself listens at the peer URL. The broker reloads its certificates when they have changed. */
+/**
+ * Creates routes for which the broker itself listens at the peer URL. The broker reloads its certificates
+ * when they have changed.
+ */
 export function directRoutes(
   options: PeerOptions,
   { advertised, others }: RoutesOptions,
@@ -100,7 +105,10 @@ export function brokerTls(options: PeerOptions): BrokerTls {
   };
 }
 
-/** Returns the name of a cipher suite in nats-server, which uses Go's older names for two suites. Weak suites are left out: nats-server refuses some of them, and no broker chooses one. */
+/**
+ * Returns the name of a cipher suite in nats-server, which uses Go's older names for two suites. Weak suites
+ * are left out: nats-server refuses some of them, and no broker chooses one.
+ */
 function toNatsSuiteName(suite: string): string[] {
   return /^TLS_ECDHE_.*(?:_GCM_|_CHACHA20_)/.test(suite)
     ? [suite.replace(/(_CHACHA20_POLY1305)_SHA256$/, "$1")]

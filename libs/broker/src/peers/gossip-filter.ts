@@ -7,7 +7,11 @@ const LINE_BYTES_MAX = 1024 * 1024;
 const WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
 const INFO = /^INFO (\{.*\})\s*$/s;
 
-/** Forwards what another broker sends, except for its gossip about third brokers (INFO with another `server_id`). After such gossip, a broker keeps dialing the third one directly. Behind a relay that can't succeed, so the relay gets the address instead. */
+/**
+ * Forwards what another broker sends, except for its gossip about third brokers (INFO with another
+ * `server_id`). After such gossip, a broker keeps dialing the third one directly. Behind a relay that can't
+ * succeed, so the relay gets the address instead.
+ */
 export class GossipFilter extends Transform {
   #remoteServerId: unknown;
   /** The beginning of a line whose end hasn't arrived. */

@@ -7,8 +7,8 @@ const HOST = "127.0.0.1";
 const VALIDITY = { validFrom: 0, validUntil: Date.UTC(9999, 11, 31) };
 
 /**
- * Secures connections between a member and its own broker on this machine. Both have the same certificate and trust no other one, so
- * no other user of the machine can speak with the brokers of the cluster.
+ * Secures connections between a member and its own broker on this machine. Both have the same certificate and
+ * trust no other one, so no other user of the machine can speak with the brokers of the cluster.
  */
 export class LoopbackTls {
   readonly cert: string;

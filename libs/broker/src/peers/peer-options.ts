@@ -7,7 +7,10 @@ export interface PeerOptions {
   readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
   readonly peerCertFile?: string | undefined;
   readonly peerKeyFile?: string | undefined;
-  /** The CAs of other members. Without it, a member requests no certificate from others, and trusts the CAs of the system. */
+  /**
+   * The CAs of other members. Without it, a member requests no certificate from others, and trusts the CAs of
+   * the system.
+   */
   readonly peerTrustedCaFile?: string | undefined;
   /** The CAs of clients. */
   readonly trustedCaFile?: string | undefined;
@@ -33,7 +36,9 @@ export function usesGeneratedCertificates({ peerAutoTls, peerCertFile }: PeerOpt
 }
 
 /**
- * Returns whether http:// peer URLs are encrypted despite their scheme. Members of 0.4.0 encrypt them if they have a certificate, a key and a CA, so the others must too. If any URL has another scheme, http:// means no encryption.
+ * Returns whether http:// peer URLs are encrypted despite their scheme. Members of 0.4.0 encrypt them if they
+ * have a certificate, a key and a CA, so the others must too. If any URL has another scheme, http:// means no
+ * encryption.
  *
  * @param others Peer URLs of the other members.
  */
@@ -45,7 +50,10 @@ export function encryptsPlainUrls(options: PeerOptions, others: readonly string[
   );
 }
 
-/** Returns a function that gives a peer URL the scheme that is really used there: see {@link encryptsPlainUrls}. */
+/**
+ * Returns a function that gives a peer URL the scheme that is really used there: see
+ * {@link encryptsPlainUrls}.
+ */
 export function effectiveUrlMapper(options: PeerOptions, others: readonly string[]): (url: string) => string {
   return encryptsPlainUrls(options, others) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
 }
@@ -73,8 +81,9 @@ export function peerUrlsWithoutCertificates(
 }
 
 /**
- * Returns why a member accepts and opens the connections between members itself, or `undefined` if its broker does. A broker is
- * faster, but nats-server knows only one listen address and one certificate, and accepts every certificate of one CA from any address.
+ * Returns why a member accepts and opens the connections between members itself, or `undefined` if its broker
+ * does. A broker is faster, but nats-server knows only one listen address and one certificate, and accepts
+ * every certificate of one CA from any address.
  *
  * @param others Peer URLs of the other members.
  */
@@ -91,7 +100,8 @@ export function reasonForRelay(options: PeerOptions, others: readonly string[]):
   if (options.peerCertAllowedHostname !== undefined) return "--peer-cert-allowed-hostname";
   if (options.peerCrlFile !== undefined) return "--peer-crl-file";
   if (options.tlsMaxVersion === "TLS1.2") return "--tls-max-version";
-  // The broker would look for one of the names in the certificates of all members that it knows by their IP address.
+  // The broker would look for one of the names in the certificates of all members that it knows by their IP
+  // address.
   const isIpAddress = others.map((url) => isIP(parseListenUrl(url).host) > 0);
   if (new Set(isIpAddress).size > 1) return "some peer URLs have a host name and some an IP address";
   if (options.peerSkipClientSanVerification !== true)

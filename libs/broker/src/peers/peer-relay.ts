@@ -18,7 +18,9 @@ export interface PeerRelayDependencies extends RoutesDependencies {
 /** The timeout for connecting to another member. A broker gives up sooner, and tries again. */
 const CONNECT_MS = 5000;
 
-/** Carries the connections between this member's broker and those of the other members, whoever opens them. */
+/**
+ * Carries the connections between this member's broker and those of the other members, whoever opens them.
+ */
 export class PeerRelay {
   readonly #servers: Server[] = [];
 
@@ -35,7 +37,9 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const opened = (socket: Socket): void => {
       const broker = loopback.connect(brokerPort);
-      // A dialing member takes a connection that closes without a byte for a refusal of its certificate. So send some bytes if the broker doesn't listen yet. A member that exits can't do that, so the dialing member tries twice before it believes in a refusal.
+      // A dialing member takes a connection that closes without a byte for a refusal of its certificate. So
+      // send some bytes if the broker doesn't listen yet. A member that exits can't do that, so the dialing
+      // member tries twice before it believes in a refusal.
       broker.once("error", () => broker.bytesRead === 0 && socket.write("INFO "));
       this.#pipeBothWays(broker, socket.setNoDelay());
     };
@@ -57,7 +61,10 @@ export class PeerRelay {
     await listenOn(server, peerUrl);
   }
 
-  /** Opens a loopback port whose connections are relayed to another member, and returns its URL for the broker to dial. */
+  /**
+   * Opens a loopback port whose connections are relayed to another member, and returns its URL for the broker
+   * to dial.
+   */
   async openTunnel(peerUrl: string, caller: PeerCaller): Promise<string> {
     // The broker tries every second, so a problem is logged only when it changes.
     let problem: string | undefined;
@@ -86,7 +93,10 @@ export class PeerRelay {
     for (const server of this.#servers) server.close();
   }
 
-  /** Passes on everything between this member's broker and another one. When one connection ends, so does the other. */
+  /**
+   * Passes on everything between this member's broker and another one. When one connection ends, so does the
+   * other.
+   */
   #pipeBothWays(localBroker: Socket, remoteBroker: Socket): void {
     const filter = new GossipFilter(this.dependencies.onGossip);
     localBroker.pipe(remoteBroker).pipe(filter).pipe(localBroker);

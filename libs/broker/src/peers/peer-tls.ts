@@ -23,7 +23,9 @@ export const PEER_CLIENT_FLAGS: TlsFlags = {
   key: "--peer-client-key-file",
 };
 
-/** Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate. */
+/**
+ * Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate.
+ */
 export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   const { tlsMinVersion = "TLS1.2", tlsMaxVersion = "TLS1.3", cipherSuites } = options;
   const shared = { tlsMinVersion, tlsMaxVersion, cipherSuites };
@@ -50,7 +52,10 @@ export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   );
 }
 
-/** Returns whether members are distinguished from clients by the key usage of their certificates. nats-server can't do that, so it needs a relay. */
+/**
+ * Returns whether members are distinguished from clients by the key usage of their certificates. nats-server
+ * can't do that, so it needs a relay.
+ */
 export function refusesClientCertificates(options: PeerOptions): boolean {
   // With a certificate of its own for dialing, a member looks like a client.
   return options.peerClientCertFile === undefined && trustsClients(options);
@@ -83,7 +88,10 @@ function trustsClients(options: PeerOptions): boolean {
   );
 }
 
-/** Returns the CA certificates in a file, or none if it is unusable. The code that needs the file reports what is wrong with it. */
+/**
+ * Returns the CA certificates in a file, or none if it is unusable. The code that needs the file reports what
+ * is wrong with it.
+ */
 function readCaCertificates(trustedCa: string | undefined): readonly X509Certificate[] {
   try {
     return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => parseCertificates(Buffer.from(pem)));
@@ -94,7 +102,9 @@ function readCaCertificates(trustedCa: string | undefined): readonly X509Certifi
 }
 
 /**
- * Creates the dialer with which a member connects to the others. etcd checks allowed names and revocations only for the side that connects. Here they apply to both sides, because brokers trust each other no matter which one has connected.
+ * Creates the dialer with which a member connects to the others. etcd checks allowed names and revocations
+ * only for the side that connects. Here they apply to both sides, because brokers trust each other no matter
+ * which one has connected.
  *
  * @throws {TlsFilesError}
  */

@@ -15,7 +15,9 @@ const UNREACHABLE_URL = "http://unix.invalid:1";
 const PEERS_MAX = 100;
 
 /**
- * Creates routes through a relay in this process, for options that nats-server doesn't support. The relay listens at the peer URLs and connects to the other members. The broker speaks only with the relay, over the loopback address in both directions.
+ * Creates routes through a relay in this process, for options that nats-server doesn't support. The relay
+ * listens at the peer URLs and connects to the other members. The broker speaks only with the relay, over the
+ * loopback address in both directions.
  *
  * @param directory Directory for the broker's files.
  * @throws {Error} An address is taken, or a certificate can't be used.

@@ -3,9 +3,10 @@ import type { RunningBroker } from "./broker-routes";
 /**
  * The addresses that a broker dials, by the peer URLs that they stand for.
  *
- * A broker that finds itself behind an address never dials that address again. That happens if two members have swapped their IP addresses,
- * and their names are stale for a moment. A reload doesn't help, because the broker dials only what is new in its list. So a route that must
- * be dialled again gets a path, which makes it new and means nothing else.
+ * A broker that finds itself behind an address never dials that address again. That happens if two members
+ * have swapped their IP addresses, and their names are stale for a moment. A reload doesn't help, because the
+ * broker dials only what is new in its list. So a route that must be dialled again gets a path, which makes
+ * it new and means nothing else.
  */
 export class RouteList {
   readonly #routes = new Map<string, { readonly url: string; redials: number }>();

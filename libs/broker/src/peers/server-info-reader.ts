@@ -21,7 +21,10 @@ export interface NatsServerInfo {
 /** The size limit of an INFO line, which usually has a few hundred bytes. */
 const INFO_BYTES_MAX = 64 * 1024;
 
-/** Reads the INFO of other members' brokers without joining their cluster. Their certificates are checked as for any connection between members. */
+/**
+ * Reads the INFO of other members' brokers without joining their cluster. Their certificates are checked as
+ * for any connection between members.
+ */
 export class ServerInfoReader {
   readonly #tls: TlsDialer | undefined;
   readonly #toEffectiveUrl: (url: string) => string;
@@ -41,7 +44,8 @@ export class ServerInfoReader {
   }
 
   /**
-   * Reads the INFO of the broker at `peerUrl`. Resolves with an error if none arrives. etcd sends nothing, so that takes `withinMs`.
+   * Reads the INFO of the broker at `peerUrl`. Resolves with an error if none arrives. etcd sends nothing, so
+   * that takes `withinMs`.
    *
    * @param graceMs The extra time for a process that has accepted the connection.
    */
@@ -73,7 +77,10 @@ export class ServerInfoReader {
     });
   }
 
-  /** Sends a CONNECT as a broker of `cluster`. The broker at `peerUrl` refuses any other cluster than its own, and records the name that it has refused. */
+  /**
+   * Sends a CONNECT as a broker of `cluster`. The broker at `peerUrl` refuses any other cluster than its own,
+   * and records the name that it has refused.
+   */
   announceCluster(peerUrl: string, cluster: string, withinMs: number): void {
     const socket = this.#dial(peerUrl, () => undefined);
     const timer = startTimer(withinMs, () => socket.destroy());
@@ -81,7 +88,10 @@ export class ServerInfoReader {
     socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
   }
 
-  /** True if `url` responds to HTTP. This distinguishes a client URL from a broker that hangs, because neither sends an INFO. */
+  /**
+   * True if `url` responds to HTTP. This distinguishes a client URL from a broker that hangs, because neither
+   * sends an INFO.
+   */
   speaksHttp(url: string, withinMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -100,7 +110,10 @@ export class ServerInfoReader {
   }
 }
 
-/** Returns the error for a closed connection. A relay refuses a certificate by closing, because Node can't send an alert after the handshake. */
+/**
+ * Returns the error for a closed connection. A relay refuses a certificate by closing, because Node can't
+ * send an alert after the handshake.
+ */
 function closedError(isAfterHandshake: boolean): Error {
   return isAfterHandshake
     ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })

@@ -30,7 +30,9 @@ const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
 const LISTENING = /^Listening for (client|route) connections on /;
 const OWN_ID = /^\s*ID:\s+(\S+)$/;
 const RELOAD_ENDED = /^(?:Reloaded|Failed to reload) server configuration/;
-/** A warning about the password of anonymous users. It is needless, because that password protects nothing. */
+/**
+ * A warning about the password of anonymous users. It is needless, because that password protects nothing.
+ */
 const NEEDLESS_WARNING = /^Plaintext passwords detected/;
 /** How long the broker may take to listen. It usually needs a few milliseconds. */
 const LISTEN_TIMEOUT_MS = 30_000;
@@ -42,9 +44,9 @@ const LAME_DUCK_MS = 500;
 const STOP_MS = 3000;
 
 /**
- * Returns the environment for nats-server. Its heap is small and each large message becomes garbage, so it collects garbage very
- * often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of 1,000 keys. A GOGC of the user's
- * environment wins.
+ * Returns the environment for nats-server. Its heap is small and each large message becomes garbage, so it
+ * collects garbage very often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of
+ * 1,000 keys. A GOGC of the user's environment wins.
  *
  * @param budget Default: the broker has no memory limit.
  */
@@ -67,7 +69,10 @@ export function parseBrokerLogLine(
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
 }
 
-/** Runs nats-server for a member, and restarts it if it exits or hangs. It exits with the member, or it would block the ports. */
+/**
+ * Runs nats-server for a member, and restarts it if it exits or hangs. It exits with the member, or it would
+ * block the ports.
+ */
 export class BrokerProcess {
   /** The `server_id` that the running broker sends in its INFO. */
   id: string | undefined;
@@ -144,8 +149,9 @@ export class BrokerProcess {
   }
 
   /**
-   * Lets the broker read its configuration and certificates again. Connections stay, but logins that are under way are refused: see
-   * `LoginGate`. Resolves when the broker has reloaded, has failed to, has ended, or hangs.
+   * Lets the broker read its configuration and certificates again. Connections stay, but logins that are
+   * under way are refused: see `LoginGate`. Resolves when the broker has reloaded, has failed to, has ended,
+   * or hangs.
    */
   async reload(): Promise<void> {
     if (this.#process.status !== "running") return;
@@ -157,7 +163,10 @@ export class BrokerProcess {
     timer.cancel();
   }
 
-  /** Stops the broker. SIGUSR2 starts its lame duck mode, and it exits once no client is connected. It ignores SIGTERM in that mode, but not SIGINT. */
+  /**
+   * Stops the broker. SIGUSR2 starts its lame duck mode, and it exits once no client is connected. It ignores
+   * SIGTERM in that mode, but not SIGINT.
+   */
   async stop(): Promise<void> {
     this.#watchdog?.[Symbol.dispose]();
     const interrupt = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));

@@ -2,7 +2,10 @@ import { connect } from "node:net";
 import { systemClock, type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 import { parseHostAndPort, processActivity, type ProcessActivity } from "@quorate/programs";
 
-/** The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process could not connect, for example for lack of file descriptors. */
+/**
+ * The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process
+ * could not connect, for example for lack of file descriptors.
+ */
 export type BrokerProbeResult = "greeted" | "refused" | "unknown";
 
 export interface BrokerWatchdogDependencies {
@@ -20,7 +23,10 @@ export interface BrokerWatchdogDependencies {
 }
 
 const ROUND_MS = 1000;
-/** A broker that answers pings is probed only once in this many rounds, because it notifies all other brokers of each new connection. */
+/**
+ * A broker that answers pings is probed only once in this many rounds, because it notifies all other brokers
+ * of each new connection.
+ */
 const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
 /** A broker hangs if it was unresponsive for this many rounds in which it could have responded. */
 const HUNG_ROUNDS = 5;
@@ -34,7 +40,8 @@ const REPLACEMENT_ROUNDS = 15;
 /**
  * Replaces a broker that hangs. A healthy broker sends its INFO to each new connection, before any login.
  *
- * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, is one round however long it was.
+ * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, is one round
+ * however long it was.
  */
 export class BrokerWatchdog implements Disposable {
   readonly #timer: Timer;

@@ -1,10 +1,16 @@
-/** Matches what a broker logs when the other side of a route speaks HTTP. Open routes have no login, so "authentication error" means that too. */
+/**
+ * Matches what a broker logs when the other side of a route speaks HTTP. Open routes have no login, so
+ * "authentication error" means that too.
+ */
 const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
 /** Matches what a broker logs when the other one has locked its routes. */
 const LOCKED_OUT = / - rid:\d+ - Route Error '?Authorization Violation/;
 const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
 const ABOUT_CLIENT = / - [cw]id:\d+ - /;
-/** Matches a connection that only carries a message: a member of another cluster has put its claim into the cluster name. */
+/**
+ * Matches a connection that only carries a message: a member of another cluster has put its claim into the
+ * cluster name.
+ */
 const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
 /** Matches the line that a broker logs after the one that names both clusters. */
 const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
@@ -21,14 +27,20 @@ export interface RouteProblem {
   readonly text: string;
 }
 
-/** Rate-limits the broker's log lines about routes. A broker complains about each attempt to connect to another one, many times a second. Each problem is logged only once in a while. */
+/**
+ * Rate-limits the broker's log lines about routes. A broker complains about each attempt to connect to
+ * another one, many times a second. Each problem is logged only once in a while.
+ */
 export class RouteProblems {
   /** True while the broker refuses all other brokers. */
   isLocked = false;
   readonly #loggedAt = new Map<string, number>();
   readonly #refusedAt = new Map<string, number>();
 
-  /** Returns the names of the clusters whose brokers were refused recently, and the cluster name of the broker that refused them. */
+  /**
+   * Returns the names of the clusters whose brokers were refused recently, and the cluster name of the broker
+   * that refused them.
+   */
   refusedClusters(now: number): string[] {
     return [...this.#refusedAt].filter(([, at]) => now - at < RECENT_REFUSAL_MS).map(([name]) => name);
   }

@@ -1,7 +1,8 @@
-// A member that listens for applications on all addresses must name one of them to NATS clients, which fail over to it. The address of the
-// default route is a poor guess: in a cloud it is often the public one, which is firewalled and in no certificate. The operator has already
-// said where clients reach this member, so that host comes first. But a client URL may also name a load balancer or a forwarded port, which
-// doesn't lead to the NATS port. So the host counts only if it is known to stand for this machine.
+// A member that listens for applications on all addresses must name one of them to NATS clients, which fail
+// over to it. The address of the default route is a poor guess: in a cloud it is often the public one, which
+// is firewalled and in no certificate. The operator has already said where clients reach this member, so that
+// host comes first. But a client URL may also name a load balancer or a forwarded port, which doesn't lead to
+// the NATS port. So the host counts only if it is known to stand for this machine.
 import type { networkInterfaces } from "node:os";
 
 /** The URLs that a member advertises for etcd's API and to other members. */
@@ -17,7 +18,8 @@ const LOOPBACK_OR_WILDCARD = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/i;
 /**
  * Returns the address that NATS clients learn for a member that listens on all addresses.
  *
- * @param guessedUrl The listen URL with the address of the default route. It is the result if the operator has given nothing better.
+ * @param guessedUrl The listen URL with the address of the default route. It is the result if the operator
+ *   has given nothing better.
  */
 export function announcedUrl(
   guessedUrl: string,
@@ -29,7 +31,8 @@ export function announcedUrl(
   const localAddresses = Object.values(interfaces)
     .flatMap((addresses) => addresses ?? [])
     .map(({ family, address }) => (family === "IPv6" ? `[${address}]` : address));
-  // With TLS, clients need a host that the certificate names. Without it, an address also serves those that can't resolve the member's name.
+  // With TLS, clients need a host that the certificate names. Without it, an address also serves those that
+  // can't resolve the member's name.
   const peerHosts = guessedUrl.startsWith("tls:") ? externalHosts(advertised.peers) : [];
   const host = clientHosts.find(
     (candidate) => localAddresses.includes(candidate) || peerHosts.includes(candidate),

@@ -1,18 +1,28 @@
 /**
  * Serves one NATS client at a member's NATS proxy, which stands between applications and the broker.
  *
- * Through the broker, a request and its response would cross six sockets, often only to reach the gateway in this very process. A subject that keeps calls at the client's own member would gain little, because they would still cross the broker. So this connection parses the NATS protocol itself. If the gateway of this process accepts a request, it gets it directly, and the connection writes the responses to the client's socket as the broker would. This *broker bypass* takes two sockets. Everything else is forwarded to the broker.
+ * Through the broker, a request and its response would cross six sockets, often only to reach the gateway in
+ * this very process. A subject that keeps calls at the client's own member would gain little, because they
+ * would still cross the broker. So this connection parses the NATS protocol itself. If the gateway of this
+ * process accepts a request, it gets it directly, and the connection writes the responses to the client's
+ * socket as the broker would. This *broker bypass* takes two sockets. Everything else is forwarded to the
+ * broker.
  *
  * The client must not notice the bypass. That needs care in three places:
  *
- * - Ordering. A request must not overtake what the client has sent through the broker before. For example, a client subscribes to the events
- *   of a key and then puts the key. The put waits until the broker has answered a ping that was sent after the subscription.
- * - Responses. The bypass is used only if the reply subject matches one plain inbox subscription of this client. Copies for several
- *   subscriptions, and queue groups, are left to the broker.
- * - Liveness. The broker closes a connection from which it receives nothing, and it doesn't see requests that bypass it. So this
- *   connection sends it a `PONG` from time to time. It also answers the broker's pings for a slow client: see `StandInPongs`.
+ * - Ordering. A request must not overtake what the client has sent through the broker before. For example, a
+ *   client subscribes to the events of a key and then puts the key. The put waits until the broker has
+ *   answered a ping that was sent after the subscription.
+ * - Responses. The bypass is used only if the reply subject matches one plain inbox subscription of this
+ *   client. Copies for several subscriptions, and queue groups, are left to the broker.
+ * - Liveness. The broker closes a connection from which it receives nothing, and it doesn't see requests that
+ *   bypass it. So this connection sends it a `PONG` from time to time. It also answers the broker's pings for
+ *   a slow client: see `StandInPongs`.
  *
- * Only the broker checks a secret. It answers no ping before it has accepted the login, so the wait for the first pong also waits for that check. The bypass then allows only what the broker allows every application: the gateway's open subjects, and the user's own inboxes. Other connections of that user may subscribe to these inboxes, also at other members. So the responses to a user with a secret go through the broker.
+ * Only the broker checks a secret. It answers no ping before it has accepted the login, so the wait for the
+ * first pong also waits for that check. The bypass then allows only what the broker allows every application:
+ * the gateway's open subjects, and the user's own inboxes. Other connections of that user may subscribe to
+ * these inboxes, also at other members. So the responses to a user with a secret go through the broker.
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
@@ -32,9 +42,15 @@ import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
-  /** True if the client has sent credentials of its own, right or wrong. The broker's permissions then protect its inbox. */
+  /**
+   * True if the client has sent credentials of its own, right or wrong. The broker's permissions then protect
+   * its inbox.
+   */
   readonly hasSecret: boolean;
-  /** Only requests whose reply subject has this prefix may bypass the broker. `undefined` turns the bypass off. */
+  /**
+   * Only requests whose reply subject has this prefix may bypass the broker. `undefined` turns the bypass
+   * off.
+   */
   readonly inboxPrefix: string | undefined;
   /** The client's host and port. */
   readonly address: string;
@@ -68,19 +84,36 @@ interface IncomingMessage {
 
 /** The broker's own limit for a line, `max_control_line`. */
 const LINE_BYTES_MAX = 4096;
-/** The most inbox subscriptions that are tracked for a client, which usually has one or a few. The broker delivers the responses to further ones. */
+/**
+ * The most inbox subscriptions that are tracked for a client, which usually has one or a few. The broker
+ * delivers the responses to further ones.
+ */
 const INBOXES_MAX = 16;
 /** Gateways take requests of this size by default, even if the broker takes less. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
-/** The subjects that may bypass the broker. Lines are read as Latin-1 here, and as UTF-8 behind the broker, so only ASCII is the same on both paths. */
+/**
+ * The subjects that may bypass the broker. Lines are read as Latin-1 here, and as UTF-8 behind the broker, so
+ * only ASCII is the same on both paths.
+ */
 const ASCII_SUBJECT = /^[!-~]{1,256}$/;
-/** After this many requests, the connection yields to the event loop, so that Raft and other clients can run. */
+/**
+ * After this many requests, the connection yields to the event loop, so that Raft and other clients can run.
+ */
 const REQUESTS_PER_YIELD = 256;
-/** The limit of unsent bytes in the client's socket. Above it, responses go through the broker, which has its own limit for slow consumers. */
+/**
+ * The limit of unsent bytes in the client's socket. Above it, responses go through the broker, which has its
+ * own limit for slow consumers.
+ */
 const UNSENT_BYTES_MAX = 256 * 1024;
-/** How often the broker gets a keepalive while requests bypass it. It is less than the broker's `ping_interval`. */
+/**
+ * How often the broker gets a keepalive while requests bypass it. It is less than the broker's
+ * `ping_interval`.
+ */
 const BROKER_KEEPALIVE_MS = 1000;
-/** How often a client gets a keepalive while it uploads a message. The client library gives a connection up after a second without receiving a byte. */
+/**
+ * How often a client gets a keepalive while it uploads a message. The client library gives a connection up
+ * after a second without receiving a byte.
+ */
 const UPLOAD_KEEPALIVE_MS = 250;
 /** How long a client may read its buffered messages after the broker has closed its connection. */
 const DRAIN_TIMEOUT_MS = 10_000;
@@ -111,10 +144,15 @@ export class ApplicationConnection {
   #bypassedRequests = 0;
   #unansweredPings = 0;
   #isLoginAccepted = false;
-  /** True if the broker may not have processed the login yet, or the last subscription or request that was forwarded to it. */
+  /**
+   * True if the broker may not have processed the login yet, or the last subscription or request that was
+   * forwarded to it.
+   */
   #isBrokerBehind = true;
   #brokerKeepaliveAt: number;
-  /** When the client last got a keepalive during its upload. `undefined` if no message is arriving in chunks. */
+  /**
+   * When the client last got a keepalive during its upload. `undefined` if no message is arriving in chunks.
+   */
   #uploadKeepaliveAt: number | undefined;
 
   constructor(
@@ -161,7 +199,10 @@ export class ApplicationConnection {
     });
   }
 
-  /** Sends the client a line of the protocol. Returns false if it is in the middle of a message, or doesn't read. */
+  /**
+   * Sends the client a line of the protocol. Returns false if it is in the middle of a message, or doesn't
+   * read.
+   */
   sendLine(line: string): boolean {
     return this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX);
   }
@@ -194,7 +235,10 @@ export class ApplicationConnection {
     this.#inboxes.clear();
   }
 
-  /** Rejects the current message with the error response that a gateway would send. If that isn't possible, the client loses its connection. */
+  /**
+   * Rejects the current message with the error response that a gateway would send. If that isn't possible,
+   * the client loses its connection.
+   */
   #refuse(reason: "too-late" | "too-many"): void {
     const { command } = this.#message!;
     const { client, gateway } = this.dependencies;
@@ -218,7 +262,11 @@ export class ApplicationConnection {
     this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !first.includes(".watch.stream."));
   }
 
-  /** Records a subscription of the client. An inbox that overlaps another subscription, or is in a queue group, is left to the broker. Only the broker copies a response to several subscriptions, or picks a member of a group. */
+  /**
+   * Records a subscription of the client. An inbox that overlaps another subscription, or is in a queue
+   * group, is left to the broker. Only the broker copies a response to several subscriptions, or picks a
+   * member of a group.
+   */
   #trackSubscription([subject = "", ...queueAndSid]: readonly string[]): void {
     this.usesQuorum ||= needsQuorum(subject);
     const overlaps = (other: string): boolean =>
@@ -236,7 +284,10 @@ export class ApplicationConnection {
     else others.add(subject);
   }
 
-  /** Returns the id of the one subscription that gets the response to this request, or `undefined` if there isn't exactly one. */
+  /**
+   * Returns the id of the one subscription that gets the response to this request, or `undefined` if there
+   * isn't exactly one.
+   */
   #findResponseSid({ args: [subject = ""], reply }: NatsCommand): string | undefined {
     if (reply === undefined || !ASCII_SUBJECT.test(subject) || !ASCII_SUBJECT.test(reply)) return undefined;
     return this.#findInboxSid(reply);
@@ -247,7 +298,11 @@ export class ApplicationConnection {
     return undefined;
   }
 
-  /** Pauses the client's input until the broker has caught up. A request must not overtake an earlier one, or a subscription for its event or its response. So it waits until the broker has read those, and then until the gateway has read what the broker has for it. */
+  /**
+   * Pauses the client's input until the broker has caught up. A request must not overtake an earlier one, or
+   * a subscription for its event or its response. So it waits until the broker has read those, and then until
+   * the gateway has read what the broker has for it.
+   */
   #awaitBroker(): void {
     this.#forwardToBroker({ verb: "PING", args: [], headerBytes: 0 });
     this.#toBroker.hold();
@@ -256,7 +311,8 @@ export class ApplicationConnection {
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
     else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
-    // While the client's message waits here, its pong is stuck behind that message. The broker gets only complete messages, so a pong can be inserted at any time.
+    // While the client's message waits here, its pong is stuck behind that message. The broker gets only
+    // complete messages, so a pong can be inserted at any time.
     if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
@@ -296,7 +352,10 @@ export class ApplicationConnection {
     this.#toBroker.forward(payload);
   }
 
-  /** @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then tells the client. */
+  /**
+   * @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then
+   *   tells the client.
+   */
   #callGateway(command: NatsCommand, sid: string, bytes: Buffer): boolean {
     const { args, reply = "", headerBytes } = command;
     const end = bytes.length - LINE_END.length;
@@ -312,7 +371,10 @@ export class ApplicationConnection {
     return this.dependencies.gateway()?.call(message, respond) === true;
   }
 
-  /** On a slow link, the client's own ping waits behind its message. A ping from here shows it that the connection works. */
+  /**
+   * On a slow link, the client's own ping waits behind its message. A ping from here shows it that the
+   * connection works.
+   */
   #keepAliveDuringUpload(): void {
     this.#keepBrokerAlive();
     const now = this.dependencies.clock.now();
@@ -330,7 +392,10 @@ export class ApplicationConnection {
     this.dependencies.scheduler.post(() => this.#toBroker.release());
   }
 
-  /** Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing, and the client's own pongs may wait long behind its requests. */
+  /**
+   * Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing,
+   * and the client's own pongs may wait long behind its requests.
+   */
   #keepBrokerAlive(): void {
     const now = this.dependencies.clock.now();
     if (now - this.#brokerKeepaliveAt < BROKER_KEEPALIVE_MS) return;

@@ -2,10 +2,16 @@ import type { ClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { inboxTokenOf, type BrokerLogin } from "../config/broker-users";
 
-/** Matches a lowercase field name. The broker ignores the case of field names. So with `NKEY` beside `nkey`, it would check another user than the one found here. */
+/**
+ * Matches a lowercase field name. The broker ignores the case of field names. So with `NKEY` beside `nkey`,
+ * it would check another user than the one found here.
+ */
 const LOWERCASE_FIELD = /^[a-z_]+$/;
 
-/** Finds the inbox prefix of the application that a login names. Only the broker can check whether its secret is right. */
+/**
+ * Finds the inbox prefix of the application that a login names. Only the broker can check whether its secret
+ * is right.
+ */
 export class ApplicationInboxes {
   readonly #byKey = new Map<unknown, string>();
   readonly #byUser = new Map<unknown, string>();
@@ -30,7 +36,8 @@ export class ApplicationInboxes {
 
   /**
    * @param login The fields of a `CONNECT` line.
-   * @returns The prefix of the application's inboxes. `undefined` if the broker might take the client for any other user.
+   * @returns The prefix of the application's inboxes. `undefined` if the broker might take the client for any
+   *   other user.
    */
   findInboxPrefix(login: Readonly<Record<string, unknown>>): string | undefined {
     const { nkey, user, jwt, auth_token: token } = login;

@@ -4,8 +4,8 @@ import { networkInterfaces } from "node:os";
 const ALL_ADDRESSES = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
 
 /**
- * Returns the URLs with this machine's address in place of "all addresses" (`0.0.0.0`), which others can't connect to. The same URLs if
- * the machine has no address on a network.
+ * Returns the URLs with this machine's address in place of "all addresses" (`0.0.0.0`), which others can't
+ * connect to. The same URLs if the machine has no address on a network.
  */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
   if (!urls.some((url) => ALL_ADDRESSES.test(url))) return urls;
@@ -13,7 +13,10 @@ export function reachableUrls(urls: readonly string[]): readonly string[] {
   return host === undefined ? urls : urls.map((url) => url.replace(ALL_ADDRESSES, `$1${host}`));
 }
 
-/** True if other machines can reach the listen URL at several addresses, so that no single one serves all clients. */
+/**
+ * True if other machines can reach the listen URL at several addresses, so that no single one serves all
+ * clients.
+ */
 export function hasSeveralAddresses(url: string): boolean {
   if (!ALL_ADDRESSES.test(url)) return false;
   const addresses = Object.values(networkInterfaces()).flatMap(
@@ -23,8 +26,8 @@ export function hasSeveralAddresses(url: string): boolean {
 }
 
 /**
- * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first one on a network. A machine without
- * any gets an IPv6 address, in brackets.
+ * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first one on a
+ * network. A machine without any gets an IPv6 address, in brackets.
  *
  * @param table Content of `/proc/net/route`.
  */

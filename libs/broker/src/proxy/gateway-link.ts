@@ -15,13 +15,22 @@ import { brokerPermissions } from "@quorate/wire";
 import { needsQuorum } from "./lame-duck";
 import type { UnreadMessages } from "./unread-messages";
 
-/** Writes a response directly to the client that sent the request. Returns false if the response must go through the broker. */
+/**
+ * Writes a response directly to the client that sent the request. Returns false if the response must go
+ * through the broker.
+ */
 export type ResponseWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/** The most callers that are remembered. A gateway drops some malformed requests without a response, so entries can leak. At this limit all are forgotten, and their responses go through the broker. */
+/**
+ * The most callers that are remembered. A gateway drops some malformed requests without a response, so
+ * entries can leak. At this limit all are forgotten, and their responses go through the broker.
+ */
 const CALLERS_MAX = 4096;
 
-/** A gateway's link to the broker, on which the gateway also gets requests directly from the NATS proxy in its process. */
+/**
+ * A gateway's link to the broker, on which the gateway also gets requests directly from the NATS proxy in its
+ * process.
+ */
 export class GatewayLink extends LinkLayer implements BrokerLink {
   /** The gateway's endpoints, by their subjects, such as `quorate.<cluster>.kv.*`. */
   readonly #endpoints = new Map<string, LinkEndpoint>();
@@ -101,7 +110,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     );
   }
 
-  /** Returns the handler for a request that bypasses the broker. A gateway without its broker reaches no member, so it accepts nothing. */
+  /**
+   * Returns the handler for a request that bypasses the broker. A gateway without its broker reaches no
+   * member, so it accepts nothing.
+   */
   #findReceiver(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
     // Every application may send to an instance subject, and its sender has chosen this gateway.

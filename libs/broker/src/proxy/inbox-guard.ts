@@ -5,7 +5,10 @@ import { REFUSED_PREFIX } from "../config/broker-users";
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so read the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
-  /** The public key of the broker's only user with a secret. If it is set, a client with any other login counts as one without. */
+  /**
+   * The public key of the broker's only user with a secret. If it is set, a client with any other login
+   * counts as one without.
+   */
   readonly onlyKey?: string | undefined;
 }
 
@@ -14,7 +17,10 @@ export interface NatsCommand {
   readonly verb: string;
   readonly args: readonly string[];
   readonly reply?: string | undefined;
-  /** The size of the message that follows, with its headers. The broker closes the connection unless CR LF comes after it. */
+  /**
+   * The size of the message that follows, with its headers. The broker closes the connection unless CR LF
+   * comes after it.
+   */
   readonly payloadBytes?: number;
   readonly headerBytes: number;
 }
@@ -31,9 +37,12 @@ const ARGUMENT_COUNTS = new Map<string, readonly [number, number]>([
 const SIZE = /^\d{1,9}$/;
 
 /**
- * Parses a line that an anonymous client sends after its login, and keeps the client out of the inboxes of others. All anonymous clients are one user to the broker, whose permissions can't distinguish `_INBOX.*` from `_INBOX.name`. So an inbox belongs to whoever knows its random name.
+ * Parses a line that an anonymous client sends after its login, and keeps the client out of the inboxes of
+ * others. All anonymous clients are one user to the broker, whose permissions can't distinguish `_INBOX.*`
+ * from `_INBOX.name`. So an inbox belongs to whoever knows its random name.
  *
- * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual error.
+ * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual
+ * error.
  *
  * @returns `undefined` if the line is no command of a client.
  */
@@ -62,7 +71,10 @@ export function parseNatsCommand(line: string): NatsCommand | undefined {
   return { verb, args, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
 }
 
-/** True if a subscription has a wildcard where an inbox has its name. A wildcard may not stand for a cluster or its services either, because the broker's deny lists miss such patterns. */
+/**
+ * True if a subscription has a wildcard where an inbox has its name. A wildcard may not stand for a cluster
+ * or its services either, because the broker's deny lists miss such patterns.
+ */
 function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOptions): boolean {
   const tokens = subject.split(".");
   const wildcardIndex = tokens.findIndex((token) => token === "*" || token === ">");

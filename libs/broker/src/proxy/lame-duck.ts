@@ -1,9 +1,13 @@
 /**
  * Disconnects plain NATS clients from a member that has no quorum, so that they reconnect to another member.
  *
- * Such a client knows nothing of leaders. Its broker answers every ping, so it would stay, and fail, for as long as a partition lasts. NATS has one way to say "go elsewhere": the notice of lame duck mode, followed by the end of the connection. The broker's own mode also refuses new clients, and can't be ended. So the NATS proxy imitates it for single connections.
+ * Such a client knows nothing of leaders. Its broker answers every ping, so it would stay, and fail, for as
+ * long as a partition lasts. NATS has one way to say "go elsewhere": the notice of lame duck mode, followed
+ * by the end of the connection. The broker's own mode also refuses new clients, and can't be ended. So the
+ * NATS proxy imitates it for single connections.
  *
- * Only a client that has needed the quorum is disconnected. One that makes serializable reads, or requests the status, stays.
+ * Only a client that has needed the quorum is disconnected. One that makes serializable reads, or requests
+ * the status, stays.
  */
 import type { Clock } from "@quorate/base";
 import { decodeBatchRequest, decodeMessage, etcdserverpb, tryDecode } from "@quorate/protocol";
@@ -21,18 +25,28 @@ export interface ClientConnection {
 
 /** The time from the notice until the connection ends. */
 const GRACE_MS = 400;
-/** The longest that a client may stay if it connects during the outage. It may have nowhere else to go, so it may stay as long as the outage had lasted when it connected. */
+/**
+ * The longest that a client may stay if it connects during the outage. It may have nowhere else to go, so it
+ * may stay as long as the outage had lasted when it connected.
+ */
 const STAY_MS_MAX = 10_000;
-/** How long the reconnect of a disconnected client is refused. Some NATS libraries first reconnect to the same broker at once, and try the next one only if that fails. */
+/**
+ * How long the reconnect of a disconnected client is refused. Some NATS libraries first reconnect to the same
+ * broker at once, and try the next one only if that fails.
+ */
 const REFUSE_RECONNECT_MS = 1000;
-/** How long the address of a broker is remembered after it was last announced, while the member has a leader. It may soon be the address of another pod. */
+/**
+ * How long the address of a broker is remembered after it was last announced, while the member has a leader.
+ * It may soon be the address of another pod.
+ */
 const WITHDRAWN_URL_TTL_MS = 60_000;
 const NEEDS_QUORUM = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 
 /**
  * True if a message to this subject can only be served with a quorum.
  *
- * @param payload The payload without headers. A probe is an empty batch, so a client that makes only serializable reads stays at its member.
+ * @param payload The payload without headers. A probe is an empty batch, so a client that makes only
+ *   serializable reads stays at its member.
  */
 export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
   const subject = groupSubjectOf(sentTo) ?? sentTo;
@@ -60,7 +74,10 @@ function isSerializable(range: Uint8Array): boolean {
 export class LameDuck {
   /** The connected clients, with the times at which they connected and got the lame duck notice. */
   readonly #clients = new Map<ClientConnection, { readonly connectedAt: number; notifiedAt?: number }>();
-  /** The addresses of all brokers, with the time since which they are no longer announced. A partitioned broker stops announcing the others. */
+  /**
+   * The addresses of all brokers, with the time since which they are no longer announced. A partitioned
+   * broker stops announcing the others.
+   */
   readonly #urls = new Map<string, number>();
   /** For each host, the number of connections that were just closed and have not tried to reconnect yet. */
   readonly #recentlyClosed = new Map<string, { readonly count: number; readonly at: number }>();

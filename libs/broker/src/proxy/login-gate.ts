@@ -1,15 +1,25 @@
 /**
  * Keeps the logins of clients from overlapping with configuration reloads of their broker.
  *
- * At each reload, nats-server checks the secrets of all its connections. A connection that has got the INFO, but whose CONNECT hasn't been read yet, has no secret, so it gets "Authorization Violation". NATS libraries don't repeat a first login after that error. The NATS proxy can't repeat it either, because the client signs a nonce that belongs to one connection.
+ * At each reload, nats-server checks the secrets of all its connections. A connection that has got the INFO,
+ * but whose CONNECT hasn't been read yet, has no secret, so it gets "Authorization Violation". NATS libraries
+ * don't repeat a first login after that error. The NATS proxy can't repeat it either, because the client
+ * signs a nonce that belongs to one connection.
  *
- * So a reload waits for a moment without logins, and new clients wait for the end of the reload. The wait of a reload is limited, because it may revoke a secret's access, and anybody can begin a login.
+ * So a reload waits for a moment without logins, and new clients wait for the end of the reload. The wait of
+ * a reload is limited, because it may revoke a secret's access, and anybody can begin a login.
  */
 import type { Clock } from "@quorate/base";
 
-/** How long a reload waits while new logins may still begin. An idle connection delays no other client during this time. */
+/**
+ * How long a reload waits while new logins may still begin. An idle connection delays no other client during
+ * this time.
+ */
 const OPEN_WAIT_MS = 2000;
-/** How long a reload waits after that, while new logins are blocked. NATS libraries give a connection up after 2 s. */
+/**
+ * How long a reload waits after that, while new logins are blocked. NATS libraries give a connection up after
+ * 2 s.
+ */
 const CLOSED_WAIT_MS = 1000;
 
 export interface Login {
@@ -40,7 +50,11 @@ export class LoginGate {
     if (this.#inProgress.delete(login) && this.#inProgress.size === 0) this.#onLastLoginEnded?.();
   }
 
-  /** Runs reloads one after the other. @param reload Must settle when the broker has finished. */
+  /**
+   * Runs reloads one after the other.
+   *
+   * @param reload Must settle when the broker has finished.
+   */
   betweenLogins(reload: () => Promise<void>): Promise<void> {
     const done = this.#reloads.then(() => this.#run(reload));
     this.#reloads = done.catch(() => undefined); // the caller reports it

@@ -15,11 +15,17 @@ export interface NatsPipeReader {
   payload(bytes: Buffer, isLast: boolean): void;
   /** Called with an exception from `line` or `payload`, which ends the connection. */
   onBug(error: unknown): void;
-  /** Called after each write. If it is set, the pipe applies no backpressure: the sender never waits for the receiver. */
+  /**
+   * Called after each write. If it is set, the pipe applies no backpressure: the sender never waits for the
+   * receiver.
+   */
   readonly onWrite?: () => void;
 }
 
-/** Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what is forwarded. */
+/**
+ * Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what is
+ * forwarded.
+ */
 export class NatsPipe {
   /** The beginning of a line whose end hasn't arrived. */
   #partialLine = "";
@@ -55,7 +61,8 @@ export class NatsPipe {
   /**
    * Inserts a message between the forwarded ones.
    *
-   * @returns False if another message is only partly forwarded, or if more than `unsentBytesMax` would wait for the receiver.
+   * @returns False if another message is only partly forwarded, or if more than `unsentBytesMax` would wait
+   *   for the receiver.
    */
   insert(parts: readonly Uint8Array[], unsentBytesMax: number): boolean {
     const { to } = this;

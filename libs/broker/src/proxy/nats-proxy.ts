@@ -43,13 +43,23 @@ interface PendingLogin {
   readonly onLoginAccepted: () => void;
 }
 
-/** The size limit of the INFO and CONNECT lines. No client or broker exceeds it: a login with a JWT has some KiB. */
+/**
+ * The size limit of the INFO and CONNECT lines. No client or broker exceeds it: a login with a JWT has some
+ * KiB.
+ */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** The NATS proxy accepts applications, and connects them with this member's broker. It exists because nats-server can't isolate anonymous clients from each other. nats-server also knows neither certificate revocation lists nor allowed names, and would encrypt the member's own connections too. */
+/**
+ * The NATS proxy accepts applications, and connects them with this member's broker. It exists because
+ * nats-server can't isolate anonymous clients from each other. nats-server also knows neither certificate
+ * revocation lists nor allowed names, and would encrypt the member's own connections too.
+ */
 export class NatsProxy {
   readonly lameDuck = new LameDuck(systemClock);
-  /** The password with which the proxy logs in anonymous clients. Other programs on this machine don't know it, so they can't bypass the proxy. */
+  /**
+   * The password with which the proxy logs in anonymous clients. Other programs on this machine don't know
+   * it, so they can't bypass the proxy.
+   */
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
   readonly #termination: TlsTermination | undefined;
@@ -108,7 +118,10 @@ export class NatsProxy {
     await listenOn(this.#server, this.options.url);
   }
 
-  /** Returns the link provider for the gateway in this process. With it, the gateway gets the requests of applications directly from the proxy. */
+  /**
+   * Returns the link provider for the gateway in this process. With it, the gateway gets the requests of
+   * applications directly from the proxy.
+   */
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       wrap: (link) =>
@@ -143,7 +156,8 @@ export class NatsProxy {
           client,
           this.#sendServerInfo(client, { onLoginSent: sent, onLoginAccepted: leave }),
         ),
-      // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only have omitted the usual ping.
+      // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only
+      // have omitted the usual ping.
       onTimeout: () => {
         if (!isSent) client.destroy();
       },
@@ -152,7 +166,10 @@ export class NatsProxy {
     this.#logins.enter(login);
   }
 
-  /** Connects to the broker, and forwards its INFO to the client. In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that connection must exist already. */
+  /**
+   * Connects to the broker, and forwards its INFO to the client. In NATS, the broker speaks first and without
+   * TLS. Its nonce belongs to one connection, so that connection must exist already.
+   */
   async #sendServerInfo(client: Socket, progress: Omit<PendingLogin, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
     const address = remoteEndpoint(client);
@@ -195,7 +212,8 @@ export class NatsProxy {
     broker.unpipe(client);
     const fields = parseFields(login, "CONNECT") ?? {};
     const inboxPrefix = hasSecret ? this.options.inboxes?.findInboxPrefix(fields) : "";
-    // Only the broker confirms each command, takes the headers off a response, or copies it to a shared inbox.
+    // Only the broker confirms each command, takes the headers off a response, or copies it to a shared
+    // inbox.
     const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
@@ -221,7 +239,8 @@ export class NatsProxy {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // A client replaces all that it knows of its broker with a new INFO. These fields belong to another connection, so they are left out.
+        // A client replaces all that it knows of its broker with a new INFO. These fields belong to another
+        // connection, so they are left out.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#info;
         return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
@@ -230,7 +249,10 @@ export class NatsProxy {
     client.once("close", unregister);
   }
 
-  /** Adapts the broker's INFO line for clients. Some clients send their secret only if `auth_required` is set. Others give up if it is set and they have none. */
+  /**
+   * Adapts the broker's INFO line for clients. Some clients send their secret only if `auth_required` is set.
+   * Others give up if it is set and they have none.
+   */
   #rewriteServerInfo(infoLine: string): string {
     const { tls, needsSecret = false } = this.options;
     return rewriteFields(infoLine, "INFO", ({ auth_required: _, ...info }) => ({
@@ -241,7 +263,10 @@ export class NatsProxy {
   }
 }
 
-/** Adds a user to the login of a client that has no credentials. With `onlyKey`, that user replaces all other credentials. */
+/**
+ * Adds a user to the login of a client that has no credentials. With `onlyKey`, that user replaces all other
+ * credentials.
+ */
 export function withLogin(line: string, password: string, onlyKey?: string): string {
   return rewriteFields(line, "CONNECT", (login) => {
     const { user, auth_token: token, nkey, jwt, sig: _, ...otherFields } = login;
@@ -269,7 +294,10 @@ function parseFields(line: string, verb: string): Fields | undefined {
   }
 }
 
-/** Returns the client's host and port. They are the same before and after the TLS handshake, and identify the connection. */
+/**
+ * Returns the client's host and port. They are the same before and after the TLS handshake, and identify the
+ * connection.
+ */
 function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
   return `${unmapIpv4(remoteAddress)}:${remotePort}`;
 }

@@ -1,4 +1,5 @@
-// Goal: a reload of a real broker refuses no client that has a right secret. Method: the client sends each step of its login by hand.
+// Goal: a reload of a real broker refuses no client that has a right secret. Method: the client sends each
+// step of its login by hand.
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { connect, type Socket } from "node:net";

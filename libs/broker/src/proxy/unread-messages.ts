@@ -13,14 +13,20 @@ interface Backlog {
 /** A backlog up to this size isn't counted, because a connection takes that much memory anyway. */
 const UNCOUNTED_BYTES_MAX = 64 * 1024;
 
-/** Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but none for all together. So the NATS proxy reads the messages from the broker at once, and buffers them here. */
+/**
+ * Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but
+ * none for all together. So the NATS proxy reads the messages from the broker at once, and buffers them here.
+ */
 export class UnreadMessages {
   /** The backlog of each client when it last grew. */
   readonly #backlogs = new Map<Client, Backlog>();
   readonly #receivers = new WeakMap<Client, (subject: string) => boolean>();
   #bytes = 0;
 
-  /** @param bytesMax The limit for the backlog of one client. While memory is short, it also limits all backlogs together. */
+  /**
+   * @param bytesMax The limit for the backlog of one client. While memory is short, it also limits all
+   *   backlogs together.
+   */
   constructor(
     private readonly bytesMax: number,
     private readonly memory: MemoryPressure,
@@ -40,7 +46,10 @@ export class UnreadMessages {
     return 0;
   }
 
-  /** Updates a client's backlog, and enforces the limits. Call it after each write to a client. It may disconnect this client or others. */
+  /**
+   * Updates a client's backlog, and enforces the limits. Call it after each write to a client. It may
+   * disconnect this client or others.
+   */
   recordWrite(client: Client): void {
     const addedBytes = this.#updateBacklog(client, client.writableLength);
     if (addedBytes < 0 && this.#backlogs.has(client))
@@ -58,7 +67,10 @@ export class UnreadMessages {
     this.#updateBacklog(client, 0);
   }
 
-  /** Returns the client with the largest product of backlog and waiting time. By size alone, a healthy client that has just got a large response would be disconnected before many stalled ones. */
+  /**
+   * Returns the client with the largest product of backlog and waiting time. By size alone, a healthy client
+   * that has just got a large response would be disconnected before many stalled ones.
+   */
   #mostStalled(): Client {
     const now = this.clock.now();
     const weight = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);

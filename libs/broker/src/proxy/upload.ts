@@ -3,7 +3,11 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/** Messages up to this size are read without waiting for a slot. A wait blocks the whole connection, with its pings. The client library gives up a connection whose pings go unanswered for a second, so its messages of up to 512 KiB must not wait. */
+/**
+ * Messages up to this size are read without waiting for a slot. A wait blocks the whole connection, with its
+ * pings. The client library gives up a connection whose pings go unanswered for a second, so its messages of
+ * up to 512 KiB must not wait.
+ */
 const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
@@ -19,7 +23,10 @@ export interface UploadDependencies extends UploadLimits {
   readonly onRefused: (why: "too-late" | "too-many") => void;
 }
 
-/** Buffers the payloads that one client uploads, one after the other. The broker gets only complete messages, because it has no memory limit for all clients together. */
+/**
+ * Buffers the payloads that one client uploads, one after the other. The broker gets only complete messages,
+ * because it has no memory limit for all clients together.
+ */
 export class Upload implements IncompleteRequest, LargeRequest {
   readonly host: string;
   /** Always true, because a message occupies a slot for large requests only while it is incomplete. */
@@ -52,7 +59,10 @@ export class Upload implements IncompleteRequest, LargeRequest {
     largeRequests.enqueue(this, bytes, flowOfSender({ address: this.address }));
   }
 
-  /** Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused. */
+  /**
+   * Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was
+   * refused.
+   */
   add(chunk: Buffer, isLast: boolean): Buffer | undefined {
     if (this.#isRefused) return undefined;
     if (isLast) {

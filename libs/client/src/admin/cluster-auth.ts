@@ -23,7 +23,9 @@ export interface AuthStatus {
   readonly revision: number;
 }
 
-/** Sends one request to a method of etcd's Auth service. Reads are retried while the cluster is unavailable. */
+/**
+ * Sends one request to a method of etcd's Auth service. Reads are retried while the cluster is unavailable.
+ */
 export type SendAuth = <T>(
   method: string,
   request: Uint8Array,
@@ -44,7 +46,10 @@ const PERMISSION_TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as c
 const ACCESS_KINDS = Object.keys(PERMISSION_TYPES) as KeyAccess[];
 const UNBOUNDED_RANGE_END = new Uint8Array([0]);
 
-/** Manages etcd's RBAC: users, roles, permissions, and whether authentication is enabled. These apply to the whole cluster. In a namespace, the ranges of permissions are relative to the namespace. */
+/**
+ * Manages etcd's RBAC: users, roles, permissions, and whether authentication is enabled. These apply to the
+ * whole cluster. In a namespace, the ranges of permissions are relative to the namespace.
+ */
 export class ClusterAuth {
   readonly #send: SendAuth;
   readonly #privacyError: PrivacyCheck;
@@ -60,7 +65,10 @@ export class ClusterAuth {
     this.#privacyError = dependencies.secrecy;
   }
 
-  /** Enables authentication, so that every request needs a user. There must be a user `root` with the role `root`. */
+  /**
+   * Enables authentication, so that every request needs a user. There must be a user `root` with the role
+   * `root`.
+   */
   async enable(options: CallOptions = {}): Promise<void> {
     return this.#change("authenable", etcdserverpb.AuthEnableRequest, {}, options);
   }
@@ -70,7 +78,10 @@ export class ClusterAuth {
     return this.#change("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
   }
 
-  /** Rotates the key that signs auth tokens. All tokens become invalid, and clients with a password log in again. */
+  /**
+   * Rotates the key that signs auth tokens. All tokens become invalid, and clients with a password log in
+   * again.
+   */
   async replaceTokenKey(options: CallOptions = {}): Promise<void> {
     return this.#change("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
   }
@@ -100,7 +111,10 @@ export class ClusterAuth {
     ]);
   }
 
-  /** Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has none. Only for root. */
+  /**
+   * Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has
+   * none. Only for root.
+   */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
     const request = { name: checkName("user", user), withHashedPassword: true };
     this.#requirePrivateTransport();
@@ -113,8 +127,8 @@ export class ClusterAuth {
   }
 
   /**
-   * @param password At most 72 bytes, or the result of `passwordHashOf`. `undefined`: the user can only log in by the name in a client
-   * certificate.
+   * @param password At most 72 bytes, or the result of `passwordHashOf`. `undefined`: the user can only log
+   *   in by the name in a client certificate.
    */
   async addUser(
     user: string,
@@ -178,7 +192,10 @@ export class ClusterAuth {
     return this.#change("roledelete", etcdserverpb.AuthRoleDeleteRequest, request, options);
   }
 
-  /** Allows a role to use some keys: `grantPermission("jobs", "readwrite", prefix("jobs/"))`. A string means exactly this key. */
+  /**
+   * Allows a role to use some keys: `grantPermission("jobs", "readwrite", prefix("jobs/"))`. A string means
+   * exactly this key.
+   */
   async grantPermission(
     role: string,
     access: KeyAccess,
@@ -197,7 +214,11 @@ export class ClusterAuth {
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }
 
-  /** Takes back a permission. @param range The same as when it was granted. */
+  /**
+   * Takes back a permission.
+   *
+   * @param range The same as when it was granted.
+   */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
     const request = { role: checkName("role", role), ...wireRange(this.#keys.range(toKeyRange(range))) };
     return this.#change(
@@ -223,7 +244,10 @@ export class ClusterAuth {
   }
 }
 
-/** Validates the name of a user or role. An empty name is rejected here, because the cluster's error for it is the same as for a missing login. */
+/**
+ * Validates the name of a user or role. An empty name is rejected here, because the cluster's error for it is
+ * the same as for a missing login.
+ */
 function checkName(kind: "user" | "role", name: string): string {
   if (typeof name === "string" && name !== "") return name;
   throw invalidArgument(`The name of a ${kind} must be a text of at least one character`);
@@ -244,7 +268,10 @@ function checkPassword(password: string): string {
   throw invalidArgument(`The password must be a string, not ${describeValue(password)}`);
 }
 
-/** Converts a range to etcd's wire format. There, "no upper bound" is a zero byte, and an empty end means a single key. */
+/**
+ * Converts a range to etcd's wire format. There, "no upper bound" is a zero byte, and an empty end means a
+ * single key.
+ */
 function wireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   if (end === undefined) return { key: start };
   return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED_RANGE_END : end };

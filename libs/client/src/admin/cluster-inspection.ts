@@ -30,7 +30,10 @@ export type EventsOptions = OptionsOf<typeof EVENTS_OPTIONS>;
 const USAGE_CALL = new CallDeclaration("usage", { ...USAGE_OPTIONS, ...CALL_OPTIONS });
 const EVENTS_CALL = new CallDeclaration("events", { ...EVENTS_OPTIONS, ...CALL_OPTIONS });
 
-/** Reports the cluster's health, the sources of its load, and which keys use its space. It ignores the client's namespace. */
+/**
+ * Reports the cluster's health, the sources of its load, and which keys use its space. It ignores the
+ * client's namespace.
+ */
 export class ClusterInspection {
   readonly #send: SendOnce;
 
@@ -50,14 +53,19 @@ export class ClusterInspection {
     return this.#fetchReport("usage", UsageRequest.encode(request).finish(), callOptions);
   }
 
-  /** Returns the timeline of cluster events, such as elections and alarms. It also works after quorum loss. */
+  /**
+   * Returns the timeline of cluster events, such as elections and alarms. It also works after quorum loss.
+   */
   async events(options: EventsOptions & CallOptions = {}): Promise<Timeline> {
     const { since = 0, ...callOptions } = EVENTS_CALL.check(options);
     const request = EventsRequest.encode({ since: Math.floor(since) }).finish();
     return this.#fetchReport("events", request, callOptions);
   }
 
-  /** Returns the approximate time at which each revision was written. Revisions without a known time are left out. */
+  /**
+   * Returns the approximate time at which each revision was written. Revisions without a known time are left
+   * out.
+   */
   async revisionTimes(
     revisions: readonly number[],
     options: CallOptions = {},

@@ -31,7 +31,10 @@ describe("ClusterMembership", () => {
     client = new QuorateClient({ cluster: "c" }, { transport, clock: time, scheduler: time });
   });
 
-  /** @param response `undefined` means no response. @returns The requests. */
+  /**
+   * @param response `undefined` means no response.
+   * @returns The requests.
+   */
   function serve(service: ApiService, method: string, response: Uint8Array | undefined): Uint8Array[] {
     const asked: Uint8Array[] = [];
     const gateway = network.connect("gateway");

@@ -23,27 +23,38 @@ const URLS = option<readonly string[]>(
 
 export const NEW_MEMBER_FIELDS = {
   /**
-   * URLs like `http://HOST:PORT`, different from those of other members. They are only shown in lists: nothing connects to
-   * them.
+   * URLs like `http://HOST:PORT`, different from those of other members. They are only shown in lists:
+   * nothing connects to them.
    */
   peerUrls: required(URLS),
-  /** Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has caught up. */
+  /**
+   * Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has
+   * caught up.
+   */
   isLearner: BOOLEAN,
 };
 export type NewMember = OptionsOf<typeof NEW_MEMBER_FIELDS>;
 
 export const SITE_FIELDS = {
-  /** The name of the target site. Separate several sites by commas. A failover needs it only if the standbys of several sites respond. */
+  /**
+   * The name of the target site. Separate several sites by commas. A failover needs it only if the standbys
+   * of several sites respond.
+   */
   site: STRING,
   /** Changes nothing, and only reports what would be done. */
   dryRun: BOOLEAN,
-  /** The source member that a dry run reported. The failover is refused if it would use another member's data. */
+  /**
+   * The source member that a dry run reported. The failover is refused if it would use another member's data.
+   */
   source: STRING,
 };
 /** The site whose standbys become the voters. */
 export type SiteChoice = OptionsOf<typeof SITE_FIELDS>;
 
-/** Validates the argument of `add`. It also accepts the other fields of a `Member`, so that a caller can pass one unchanged. */
+/**
+ * Validates the argument of `add`. It also accepts the other fields of a `Member`, so that a caller can pass
+ * one unchanged.
+ */
 const NEW_MEMBER = new CallDeclaration("a new member", {
   ...NEW_MEMBER_FIELDS,
   id: ID,
@@ -61,7 +72,10 @@ export interface SiteMove {
   readonly notes: readonly string[];
   /** The id that the cluster has afterwards. A dry run gives the present one. */
   readonly clusterId: bigint;
-  /** The member whose data a failover continues with. Empty for a switch, and in a dry run while the cluster is available. */
+  /**
+   * The member whose data a failover continues with. Empty for a switch, and in a dry run while the cluster
+   * is available.
+   */
   readonly source: string;
 }
 
@@ -73,7 +87,10 @@ export type SendOnce = <T>(
   decode: (payload: Uint8Array) => T,
 ) => Promise<T>;
 
-/** Changes the members of the cluster and its leader. Changes aren't retried, and the cluster makes one at a time. */
+/**
+ * Changes the members of the cluster and its leader. Changes aren't retried, and the cluster makes one at a
+ * time.
+ */
 export class ClusterMembership {
   readonly #send: SendOnce;
 

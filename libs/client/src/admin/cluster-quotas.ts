@@ -31,7 +31,10 @@ export interface QuotaLimits {
   readonly watchers?: number | undefined;
 }
 
-/** The current usage of a quota. A prefix has the first three fields, and a user has `leases`. `inspection.overview` reports the usage of rates and watchers. */
+/**
+ * The current usage of a quota. A prefix has the first three fields, and a user has `leases`.
+ * `inspection.overview` reports the usage of rates and watchers.
+ */
 export interface QuotaUse {
   readonly bytes?: number;
   readonly keys?: number;
@@ -55,7 +58,10 @@ const LIMIT_NAMES = {
 } as const satisfies Record<string, readonly (keyof QuotaLimits)[]>;
 const LIMIT_MAX = 2 ** 50;
 
-/** Manages the quotas of prefixes and users. In a namespace, prefixes are relative to the namespace, and the empty prefix is the namespace itself. */
+/**
+ * Manages the quotas of prefixes and users. In a namespace, prefixes are relative to the namespace, and the
+ * empty prefix is the namespace itself.
+ */
 export class ClusterQuotas {
   readonly #send: SendAuth;
   readonly #keys: KeySpace;
@@ -78,15 +84,19 @@ export class ClusterQuotas {
     );
   }
 
-  /** Removes a quota. Only for root. @throws {QuorateError} NOT_FOUND: there is no such quota. */
+  /**
+   * Removes a quota. Only for root.
+   *
+   * @throws {QuorateError} NOT_FOUND: there is no such quota.
+   */
   async remove(owner: QuotaOwner, options: CallOptions = {}): Promise<void> {
     const request = QuotaRemoveRequest.encode(toOwnerFields(owner, this.#keys)).finish();
     return this.#send("quotaremove", request, options, true, () => undefined);
   }
 
   /**
-   * Returns quotas with their use: prefixes in key order, then users. Other users than root get their own, and those of prefixes that they
-   * may read.
+   * Returns quotas with their use: prefixes in key order, then users. Other users than root get their own,
+   * and those of prefixes that they may read.
    *
    * @param of Only the quota of this user, or those of this prefix and of the prefixes inside it.
    */
@@ -125,7 +135,10 @@ function toOwnerFields(
   );
 }
 
-/** Validates names and values of limits. Otherwise a typo would silently omit a limit, and a fraction would be sent as another number. */
+/**
+ * Validates names and values of limits. Otherwise a typo would silently omit a limit, and a fraction would be
+ * sent as another number.
+ */
 function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
   const names: readonly string[] = LIMIT_NAMES[kind];
   const entries = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);

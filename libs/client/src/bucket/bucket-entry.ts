@@ -26,8 +26,8 @@ export function toBucketEntry<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
 }
 
 /**
- * A value of a bucket, or the payload of a job, doesn't fit the schema. The code is INVALID_ARGUMENT if it was to be written, and FAILED_PRECONDITION if
- * it was read.
+ * A value of a bucket, or the payload of a job, doesn't fit the schema. The code is INVALID_ARGUMENT if it
+ * was to be written, and FAILED_PRECONDITION if it was read.
  */
 export class InvalidValueError extends QuorateError {
   constructor(
@@ -49,10 +49,17 @@ export class InvalidValueError extends QuorateError {
   }
 }
 
-/** Returns the JSON to store. It is a promise only if the schema is asynchronous. @param replaced The stored JSON that the value is a changed copy of. */
+/**
+ * Returns the JSON to store. It is a promise only if the schema is asynchronous.
+ *
+ * @param replaced The stored JSON that the value is a changed copy of.
+ */
 export type Encoder = (replaced?: string) => string | Promise<string>;
 
-/** Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the call. The schema later checks that JSON, which is what a reader will get. */
+/**
+ * Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the
+ * call. The schema later checks that JSON, which is what a reader will get.
+ */
 export function createEncoder(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
   const throwInvalid = (cause: unknown): never => {
     throw toError(cause);

@@ -23,7 +23,10 @@ export class BucketWatch<S extends Schema>
     AsyncIterator<BucketEvent<OutputOf<S>>, undefined>,
     AsyncDisposable
 {
-  /** Resolves when the watch is active, with the last revision before it. It never resolves if the watch ends earlier. */
+  /**
+   * Resolves when the watch is active, with the last revision before it. It never resolves if the watch ends
+   * earlier.
+   */
   readonly started: Promise<number>;
 
   constructor(
@@ -66,7 +69,10 @@ export class BucketWatch<S extends Schema>
     }
   }
 
-  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
+  /**
+   * Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch
+   * ends. If the handler throws, the watch ends.
+   */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);

@@ -53,7 +53,10 @@ export type BucketPutOptions = CreateOptions & GuardOptions & CallOptions;
 export type BucketDeleteOptions = OptionsOf<typeof IF_REVISION_OPTIONS> & GuardOptions & CallOptions;
 
 export const INVALID_VALUE_OPTIONS = {
-  /** Called for each value that doesn't fit the schema, and the loop continues. Default: the loop ends with the error. */
+  /**
+   * Called for each value that doesn't fit the schema, and the loop continues. Default: the loop ends with
+   * the error.
+   */
   invalid: callback<(error: InvalidValueError) => void>(),
 };
 export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
@@ -93,8 +96,9 @@ export interface BucketTransaction<S extends Schema> {
 /**
  * Keys after a prefix whose values are JSON of one type. Made by `QuorateClient.bucket`.
  *
- * The schema checks each value when it is written and when it is read. Both reject with an {@link InvalidValueError}, which
- * names the key. What is stored is the schema's result: with its defaults, and without the fields that it strips.
+ * The schema checks each value when it is written and when it is read. Both reject with an
+ * {@link InvalidValueError}, which names the key. What is stored is the schema's result: with its defaults,
+ * and without the fields that it strips.
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
@@ -131,7 +135,11 @@ export class Bucket<S extends Schema> {
     return this.#write(key, json, checkedOptions, (text, ordered) => this.#client.put(key, text, ordered));
   }
 
-  /** Writes a key that doesn't exist yet. @throws {KeyConflictError} ALREADY_EXISTS */
+  /**
+   * Writes a key that doesn't exist yet.
+   *
+   * @throws {KeyConflictError} ALREADY_EXISTS
+   */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
     const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
     const json = this.#codec.encoder(key, value)();
@@ -139,7 +147,8 @@ export class Bucket<S extends Schema> {
   }
 
   /**
-   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields that the schema doesn't know are kept. So is the TTL, unless the options say otherwise.
+   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields
+   * that the schema doesn't know are kept. So is the TTL, unless the options say otherwise.
    *
    * @throws {KeyConflictError} ABORTED
    */
@@ -220,7 +229,8 @@ export class Bucket<S extends Schema> {
           const json = this.#codec.encoder(key, value)(peekText(tx, key));
           if (typeof json !== "string") return tx.put(key, await json, options);
           tx.put(key, json, options);
-          // Stay pending for one microtask, so that a transaction that forgets to await this call fails with every schema, not only with an asynchronous one.
+          // Stay pending for one microtask, so that a transaction that forgets to await this call fails with
+          // every schema, not only with an asynchronous one.
           await Promise.resolve();
         }),
       delete: (key, options?: unknown) => {
@@ -230,7 +240,10 @@ export class Bucket<S extends Schema> {
     };
   }
 
-  /** Performs a write. If its JSON is still being validated, later writes of the same key wait, so that they can't overtake it. */
+  /**
+   * Performs a write. If its JSON is still being validated, later writes of the same key wait, so that they
+   * can't overtake it.
+   */
   #write(
     key: string,
     json: string | Promise<string>,

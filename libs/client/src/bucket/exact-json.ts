@@ -1,4 +1,7 @@
-/** JSON conversion that never loses data silently. `JSON.stringify` turns a `Set` into `{}` and `NaN` into `null`, and `JSON.parse` rounds long integers. */
+/**
+ * JSON conversion that never loses data silently. `JSON.stringify` turns a `Set` into `{}` and `NaN` into
+ * `null`, and `JSON.parse` rounds long integers.
+ */
 import { types } from "node:util";
 import { describeValue } from "../values/bytes";
 import { isRecord } from "../values/record";
@@ -6,13 +9,20 @@ import { isRecord } from "../values/record";
 /** The fields of an object, or the elements of an array. */
 export type Fields = Record<string, unknown>;
 
-/** `JSON.rawJSON` wraps text that `JSON.stringify` writes verbatim. Node has these functions, but TypeScript's libraries don't declare them. */
+/**
+ * `JSON.rawJSON` wraps text that `JSON.stringify` writes verbatim. Node has these functions, but TypeScript's
+ * libraries don't declare them.
+ */
 export const { rawJSON, isRawJSON } = JSON as JSON & {
   readonly rawJSON: (text: string) => object;
   readonly isRawJSON: (value: unknown) => boolean;
 };
 
-/** Like `JSON.stringify`. A field that is `undefined` is left out. @throws {TypeError} Names the path of a part that JSON can't hold. */
+/**
+ * Like `JSON.stringify`. A field that is `undefined` is left out.
+ *
+ * @throws {TypeError} Names the path of a part that JSON can't hold.
+ */
 export function exactJson(value: unknown): string {
   const parents = new Map<unknown, readonly [holder: object, name: string]>();
   const pathOf = (holder: object, name: string): string => {
@@ -63,7 +73,9 @@ export function mayHaveLongIntegers(json: string): boolean {
   return /\d{16}/.test(json);
 }
 
-/** Like `JSON.parse`. An integer that a number would round is replaced by what `replace` makes of its digits. */
+/**
+ * Like `JSON.parse`. An integer that a number would round is replaced by what `replace` makes of its digits.
+ */
 export function parseExactly(json: string, replace: (digits: string, name: string) => unknown): unknown {
   return JSON.parse(json, (name: string, value: unknown, { source = "" }: { source?: string } = {}) =>
     /^-?\d{16,}$/.test(source) && String(value) !== source ? replace(source, name) : value,

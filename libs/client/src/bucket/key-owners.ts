@@ -4,16 +4,23 @@ import type { KeyHome } from "../transact/transaction-scope";
 
 type OwnerKind = "bucket" | "queue";
 
-/** How many buckets, and how many queues, are remembered per connection. An application may create one for each of its users, so the oldest are evicted. */
+/**
+ * How many buckets, and how many queues, are remembered per connection. An application may create one for
+ * each of its users, so the oldest are evicted.
+ */
 const OWNERS_MAX = 1000;
 
-/** For each connection, its buckets and queues by their full names, with the prefixes of their keys. All are binary strings. */
+/**
+ * For each connection, its buckets and queues by their full names, with the prefixes of their keys. All are
+ * binary strings.
+ */
 const OWNERS = new WeakMap<object, Record<OwnerKind, Map<string, readonly string[]>>>();
 
 /**
  * Registers the key prefixes that a bucket or a queue uses, to detect overlaps.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: a bucket and a queue of this connection would share keys, so the bucket would list and change jobs.
+ * @throws {QuorateError} INVALID_ARGUMENT: a bucket and a queue of this connection would share keys, so the
+ *   bucket would list and change jobs.
  */
 export function registerKeyPrefixes(
   { root, keys }: KeyHome,

@@ -1,13 +1,15 @@
 /**
  * Decides which JSON is stored for a value that has a schema. Buckets and typed queues share it.
  *
- * Readers pass the stored JSON through the schema. So it must give them the same result as the writer got, each time, and it should hold
- * nothing that the schema drops. The schema's result itself does that, unless the schema transforms values: then its result is no valid
- * input, or would be transformed twice. Such a value is stored in its input form, with the defaults and without the fields that the schema ignores.
- * A field that the schema demands and then drops, such as a password, is blanked.
+ * Readers pass the stored JSON through the schema. So it must give them the same result as the writer got,
+ * each time, and it should hold nothing that the schema drops. The schema's result itself does that, unless
+ * the schema transforms values: then its result is no valid input, or would be transformed twice. Such a
+ * value is stored in its input form, with the defaults and without the fields that the schema ignores. A
+ * field that the schema demands and then drops, such as a password, is blanked.
  *
- * A schema doesn't describe itself, so all of this is found out by parsing. The steps are generators that yield each text to parse. That
- * lets them run without an `await` if the schema is synchronous, so a write keeps its order relative to other calls.
+ * A schema doesn't describe itself, so all of this is found out by parsing. The steps are generators that
+ * yield each text to parse. That lets them run without an `await` if the schema is synchronous, so a write
+ * keeps its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
 import {
@@ -21,29 +23,43 @@ import {
 import { parseWith, type OutputOf, type Schema } from "./schema";
 import { isRecord } from "../values/record";
 
-/** A computation that needs the schema: it yields JSON texts, and is resumed with the schema's result for each. */
+/**
+ * A computation that needs the schema: it yields JSON texts, and is resumed with the schema's result for
+ * each.
+ */
 type ParseSteps<T> = Generator<string, T, unknown>;
 
 /** All fields that share one path, such as `items[].note`. */
 type FieldGroup = (readonly [holder: Fields, name: string])[];
 
-/** The most field paths that are probed one by one. If a schema renames more, the remaining fields are stored unchanged. */
+/**
+ * The most field paths that are probed one by one. If a schema renames more, the remaining fields are stored
+ * unchanged.
+ */
 const PROBED_PATHS_MAX = 256;
-/** A sentinel value for testing whether the schema ignores a field: if it does, this value doesn't change its result. */
+/**
+ * A sentinel value for testing whether the schema ignores a field: if it does, this value doesn't change its
+ * result.
+ */
 const PROBE = "\0probe";
 
 /**
  * Returns the JSON to store. It is a promise only if the schema is asynchronous.
  *
  * @param json The given value, from {@link exactJson}.
- * @param replaced The stored JSON that the value is a changed copy of. Its fields that the schema ignores are kept, because a newer schema may know them.
+ * @param replaced The stored JSON that the value is a changed copy of. Its fields that the schema ignores are
+ *   kept, because a newer schema may know them.
  * @throws An error that says what is wrong.
  */
 export function toStoredJson(schema: Schema, json: string, replaced?: string): string | Promise<string> {
   return runSteps(schema, encode(json, replaced));
 }
 
-/** Returns the schema's result for stored JSON. @throws An error that says what is wrong. */
+/**
+ * Returns the schema's result for stored JSON.
+ *
+ * @throws An error that says what is wrong.
+ */
 export async function readJson<S extends Schema>(schema: S, json: string): Promise<OutputOf<S>> {
   return (await runSteps(schema, decode(json))) as OutputOf<S>;
 }
@@ -110,7 +126,11 @@ function* parsesTo(value: unknown, result: unknown): ParseSteps<boolean> {
   }
 }
 
-/** Returns the fields of `form` that `result` lacks, or none if the result may hide them. @param givenValue The value before defaults were added to it. */
+/**
+ * Returns the fields of `form` that `result` lacks, or none if the result may hide them.
+ *
+ * @param givenValue The value before defaults were added to it.
+ */
 function missingFields(form: unknown, result: unknown, givenValue: unknown): FieldGroup[] {
   const groups = new Map<string, FieldGroup>();
   const collect = (part: unknown, parsed: unknown, original: unknown, path: string): boolean => {
@@ -130,7 +150,10 @@ function missingFields(form: unknown, result: unknown, givenValue: unknown): Fie
   return collect(form, result, givenValue, "") ? [...groups.values()] : [];
 }
 
-/** Blanks the strings and numbers in `form` that the schema requires but leaves out of `result`, such as passwords. */
+/**
+ * Blanks the strings and numbers in `form` that the schema requires but leaves out of `result`, such as
+ * passwords.
+ */
 function* blankDroppedFields(form: unknown, result: unknown, given: unknown): ParseSteps<void> {
   // Equal values change together, because a schema may compare a password with its repetition.
   const byValue = Map.groupBy(missingFields(form, result, given).flat(), ([holder, name]) => holder[name]);
@@ -141,7 +164,10 @@ function* blankDroppedFields(form: unknown, result: unknown, given: unknown): Pa
     }
 }
 
-/** Returns the placeholders to try for a value. For a string, the second keeps its length and pattern, which a schema may require. */
+/**
+ * Returns the placeholders to try for a value. For a string, the second keeps its length and pattern, which a
+ * schema may require.
+ */
 function placeholdersFor(value: unknown): unknown[] {
   if (typeof value === "number") return [0];
   if (typeof value !== "string") return [];
@@ -205,7 +231,8 @@ function* keepIgnoredFields(replaced: string, stored: unknown, result: unknown):
         if (hasField(to, name)) copyIgnored(from[name], to[name]);
         else if (ignoredNames(from).includes(name)) setField(to, name, from[name]);
     } else if (Array.isArray(from) && Array.isArray(to) && findIgnoredField(from) !== undefined) {
-      // Array elements have no identity. Unchanged ones can be matched, but a changed one looks like a new one.
+      // Array elements have no identity. Unchanged ones can be matched, but a changed one looks like a new
+      // one.
       const unmatchedByJson = Map.groupBy(from as unknown[], knownFieldsJson);
       let hasNew = false;
       for (const element of to as unknown[]) {
@@ -263,7 +290,10 @@ function isComparable(value: unknown, seen = new Set<unknown>()): boolean {
   return (isCollection ? [...value] : Object.values(value)).every((each) => isComparable(each, seen));
 }
 
-/** Compares two results. A missing field is the same as `undefined`, and functions, which each parse makes anew, don't count. */
+/**
+ * Compares two results. A missing field is the same as `undefined`, and functions, which each parse makes
+ * anew, don't count.
+ */
 function isSameResult(a: unknown, b: unknown, seen = new Map<unknown, unknown>()): boolean {
   if (a === b || (typeof a === "function" && typeof b === "function")) return true;
   const haveSameShape = Array.isArray(a)

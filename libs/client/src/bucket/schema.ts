@@ -1,7 +1,10 @@
 import { types } from "node:util";
 import { invalidArgument } from "../errors";
 
-/** The part of the Standard Schema interface (standardschema.dev) that a bucket uses. Zod, Valibot and ArkType have it. */
+/**
+ * The part of the Standard Schema interface (standardschema.dev) that a bucket uses. Zod, Valibot and ArkType
+ * have it.
+ */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly "~standard": {
     readonly validate: (value: unknown) => StandardResult<Output> | Promise<StandardResult<Output>>;
@@ -48,7 +51,11 @@ export function checkSchema(schema: Schema): void {
     throw invalidArgument("A bucket needs a schema: an object with a parse function, or a Standard Schema");
 }
 
-/** Checks a value. The result is a promise only if the schema is asynchronous. @throws An error that says what is wrong. */
+/**
+ * Checks a value. The result is a promise only if the schema is asynchronous.
+ *
+ * @throws An error that says what is wrong.
+ */
 export function parseWith(schema: Schema, value: unknown): unknown {
   if (!("~standard" in schema)) return schema.parse(value);
   const result = schema["~standard"].validate(value);

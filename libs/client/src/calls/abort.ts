@@ -1,7 +1,10 @@
 import type { Clock } from "@quorate/base";
 import { cancelledError, QuorateError } from "../errors";
 
-/** A signal that aborts when the first of several signals does, with the same reason. Unlike with `AbortSignal.any`, garbage collection can't disconnect it early. Disposing of it removes its listeners. */
+/**
+ * A signal that aborts when the first of several signals does, with the same reason. Unlike with
+ * `AbortSignal.any`, garbage collection can't disconnect it early. Disposing of it removes its listeners.
+ */
 export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
   readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
@@ -21,7 +24,9 @@ export class CombinedSignal implements Disposable {
   }
 }
 
-/** Waits for `promise`, or rejects when the signal is aborted. The work behind the promise is not cancelled. */
+/**
+ * Waits for `promise`, or rejects when the signal is aborted. The work behind the promise is not cancelled.
+ */
 export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
@@ -39,7 +44,8 @@ export interface DeadlineOptions {
 }
 
 /**
- * Gives `work`, which consists of several calls, one deadline: its signal is aborted then, or together with the caller's.
+ * Gives `work`, which consists of several calls, one deadline: its signal is aborted then, or together with
+ * the caller's.
  *
  * @throws {QuorateError} DEADLINE_EXCEEDED in place of CANCELLED if the deadline was the reason.
  */

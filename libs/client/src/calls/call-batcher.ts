@@ -24,7 +24,10 @@ const BATCH_CALLS_MAX = 1000;
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** What the call waits for on the server. A batch's response waits for its slowest call, so only calls with the same value share a batch, and a slow call is sent alone. */
+  /**
+   * What the call waits for on the server. A batch's response waits for its slowest call, so only calls with
+   * the same value share a batch, and a slow call is sent alone.
+   */
   readonly waitsFor: WaitsFor;
   /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
@@ -39,8 +42,9 @@ const ENVELOPE_BYTES = 16;
 const TRACE_BYTES = 57;
 
 /**
- * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the broker and the
- * gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches.
+ * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the
+ * broker and the gateway about as much as a call does. A batch doesn't wait for the responses to earlier
+ * batches.
  */
 export class CallBatcher {
   #queue: QueuedCall[] = [];

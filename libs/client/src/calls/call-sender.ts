@@ -58,7 +58,10 @@ export interface CallSenderDependencies {
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
   readonly hasNoResponseHeader?: boolean;
-  /** An urgent call doesn't queue behind the application's calls, because locks depend on it. If no concurrency limiter (`Lane`) applies to it, `pendingCallsMax` doesn't either. */
+  /**
+   * An urgent call doesn't queue behind the application's calls, because locks depend on it. If no
+   * concurrency limiter (`Lane`) applies to it, `pendingCallsMax` doesn't either.
+   */
   readonly isUrgent?: boolean;
   /** Returns the keys that the call may write. It is sent after the earlier writes of these keys. */
   readonly writtenKeys?: () => readonly WrittenKeys[];
@@ -74,7 +77,10 @@ const WAITED_FOR_EARLIER_WRITE = "it has waited for an earlier write of the same
 const SUPERSEDED_MESSAGE =
   "the write was refused at first, and a later write of the same key may have taken effect since";
 
-/** Sends calls when the call policy allows it: alone, or in one batch with the other calls of this event loop turn. */
+/**
+ * Sends calls when the call policy allows it: alone, or in one batch with the other calls of this event loop
+ * turn.
+ */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
@@ -101,7 +107,10 @@ export class CallSender {
     this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
-  /** Runs a write of several steps, and reserves its position in the write order now. `write` must pass the options that it receives to each step. */
+  /**
+   * Runs a write of several steps, and reserves its position in the write order now. `write` must pass the
+   * options that it receives to each step.
+   */
   async inOrder<T, Options extends object>(
     keys: WrittenKeys,
     options: Options & OrderOptions,
@@ -285,7 +294,10 @@ export class CallSender {
     ).promise;
   }
 
-  /** Enters a call into the write order. Later writes don't wait for an internal step of a recipe or transaction: its conditions protect it, and commits on a hot key must overlap. */
+  /**
+   * Enters a call into the write order. Later writes don't wait for an internal step of a recipe or
+   * transaction: its conditions protect it, and commits on a hot key must overlap.
+   */
   #enterWriteOrder({ writtenKeys: written }: Call<unknown>, isStep: boolean): OrderedWrite | undefined {
     if (written === undefined || (isStep && this.#writeOrder.isEmpty)) return undefined;
     return this.#writeOrder.enter(written(), !isStep);

@@ -34,16 +34,23 @@ const ERROR_CHARACTERS_MAX = 4000;
 const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
 
 /**
- * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `start` method returns `undefined` if
- * the application has neither a tracer nor a trace. No method throws, whatever the application's tracer does.
+ * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `start`
+ * method returns `undefined` if the application has neither a tracer nor a trace. No method throws, whatever
+ * the application's tracer does.
  */
 export class ClientSpans {
-  /** Caches the span name and attributes of each operation. The sampler needs them for a call outside a trace, even if that call then gets no span. */
+  /**
+   * Caches the span name and attributes of each operation. The sampler needs them for a call outside a trace,
+   * even if that call then gets no span.
+   */
   readonly #spanStarts = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
 
-  /** Returns the caller's trace context, even if it is not sampled: the cluster must follow that sampling decision too. */
+  /**
+   * Returns the caller's trace context, even if it is not sampled: the cluster must follow that sampling
+   * decision too.
+   */
   context(): string | undefined {
     const { traceparent } = this.options;
     if (traceparent === undefined) return ignoreErrors(activeTraceparent);
@@ -51,7 +58,10 @@ export class ClientSpans {
     return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
   }
 
-  /** Starts long-running background work, such as lease renewals or a worker's search for jobs. Its calls get no spans, so they don't flood the sampled trace in which it started. */
+  /**
+   * Starts long-running background work, such as lease renewals or a worker's search for jobs. Its calls get
+   * no spans, so they don't flood the sampled trace in which it started.
+   */
   inBackground<T>(work: () => T): T {
     return IS_IN_BACKGROUND.run(true, work);
   }
@@ -109,7 +119,10 @@ export class ClientSpans {
       span.set("quorate.key", formatKeyAttribute(about));
   }
 
-  /** Records a job's id in the span. An id that the application chose is as sensitive as a key, so by default only the part that the library generated is recorded. */
+  /**
+   * Records a job's id in the span. An id that the application chose is as sensitive as a key, so by default
+   * only the part that the library generated is recorded.
+   */
   nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
     span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
   }
@@ -123,7 +136,10 @@ export class ClientSpans {
     return start;
   }
 
-  /** Returns whether to create a span. If the option `traceparent` is set, the application uses a tracer other than OpenTelemetry. */
+  /**
+   * Returns whether to create a span. If the option `traceparent` is set, the application uses a tracer other
+   * than OpenTelemetry.
+   */
   #shouldCreateSpan(parent: string | undefined): boolean {
     return (
       this.options.traceparent === undefined && hasTracer() && (parent === undefined || isSampled(parent))
@@ -131,7 +147,9 @@ export class ClientSpans {
   }
 }
 
-/** A step of the client in a trace. Without a span of its own, it only passes on the context of its parent. */
+/**
+ * A step of the client in a trace. Without a span of its own, it only passes on the context of its parent.
+ */
 export class ClientSpan {
   #hasEnded = false;
 
@@ -174,7 +192,10 @@ export class ClientSpan {
     }
   }
 
-  /** Adds the event `exception`. By default it has only the error's type and stack frames, because a message may quote a payload. */
+  /**
+   * Adds the event `exception`. By default it has only the error's type and stack frames, because a message
+   * may quote a payload.
+   */
   recordError(error: unknown): void {
     if (!this.isRecording) return;
     ignoreErrors(() => {
@@ -215,7 +236,9 @@ export class ClientSpan {
   }
 }
 
-/** Returns a stack trace without the message at its head, which may itself have lines that look like frames. */
+/**
+ * Returns a stack trace without the message at its head, which may itself have lines that look like frames.
+ */
 function stackFrames(stack: string, message = ""): string {
   const lines = stack.replace(`: ${message}`, "").split("\n");
   return lines.filter((line) => line.startsWith("    at ")).join("\n");

@@ -15,15 +15,24 @@ export interface WatchListener {
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
   /** Called once if the cluster rejects the watch. No callback follows. */
   readonly failed: (error: Error) => void;
-  /** Called once if the store was restored or replaced, with the new store's revision. No callback follows. */
+  /**
+   * Called once if the store was restored or replaced, with the new store's revision. No callback follows.
+   */
   readonly restored: (revision: number) => void;
   /** Called when no server has served the watch for some seconds. The stream keeps retrying. */
   readonly interrupted?: (() => void) | undefined;
-  /** True if the listener treats a progress notification as proof that it has all past events. A fan-out always guarantees that. Behind a client URL the server may be an old etcd, where the guarantee costs more. */
+  /**
+   * True if the listener treats a progress notification as proof that it has all past events. A fan-out
+   * always guarantees that. Behind a client URL the server may be an old etcd, where the guarantee costs
+   * more.
+   */
   readonly needsReliableProgress?: boolean | undefined;
 }
 
-/** A direct connection to a client URL of the cluster, without a broker. Requests have the same subjects and responses as through a broker. */
+/**
+ * A direct connection to a client URL of the cluster, without a broker. Requests have the same subjects and
+ * responses as through a broker.
+ */
 export interface EndpointConnection extends Pick<Transport, "request"> {
   /**
    * Opens a watch stream.

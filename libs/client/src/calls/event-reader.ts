@@ -1,4 +1,7 @@
-/** Implements `next` of an async iterator over events. The owner buffers the events, and calls `wake` when new ones arrive. */
+/**
+ * Implements `next` of an async iterator over events. The owner buffers the events, and calls `wake` when new
+ * ones arrive.
+ */
 export class EventReader<T> {
   #pendingNext: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
   #isEnded = false;

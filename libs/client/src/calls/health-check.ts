@@ -12,14 +12,19 @@ export interface HealthCheckOptions {
 }
 
 const EMPTY_KEEP_ALIVE_REQUEST = etcdserverpb.LeaseKeepAliveRequest.encode({}).finish();
-/** Auth failures count as a healthy result, because a gateway confirms with a quorum before it rejects a user. */
+/**
+ * Auth failures count as a healthy result, because a gateway confirms with a quorum before it rejects a user.
+ */
 const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
   "UNAUTHENTICATED",
   "INVALID_ARGUMENT",
   "PERMISSION_DENIED",
 ];
 
-/** Returns a check that renews a lease which doesn't exist. Only a leader with a quorum answers that, and no rate limit applies. */
+/**
+ * Returns a check that renews a lease which doesn't exist. Only a leader with a quorum answers that, and no
+ * rate limit applies.
+ */
 export function createHealthCheck(
   { subjects, named }: HealthCheckOptions,
   login: RequestLogin | undefined,

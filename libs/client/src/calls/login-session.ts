@@ -1,6 +1,9 @@
 import { TAKES_PARTS, type Headers } from "@quorate/transport";
 
-/** The result of one login. A request whose token is rejected passes its session to `renew`, so that one expired token causes only one new login. */
+/**
+ * The result of one login. A request whose token is rejected passes its session to `renew`, so that one
+ * expired token causes only one new login.
+ */
 export interface LoginSession {
   /** The auth token. `undefined` if authentication is disabled, or before the first login. */
   readonly token: string | undefined;
@@ -44,6 +47,9 @@ export interface RequestLogin {
   readonly renewalsMax?: number;
   /** Called when the cluster has served a request. */
   noteAccepted?(): void;
-  /** Logs in again, unless the session has changed since `outdated`. Rejects with the error that the waiting requests fail with. */
+  /**
+   * Logs in again, unless the session has changed since `outdated`. Rejects with the error that the waiting
+   * requests fail with.
+   */
   renew(outdated: LoginSession): Promise<void>;
 }

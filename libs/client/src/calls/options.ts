@@ -1,8 +1,9 @@
 /**
- * Declares the options of calls. Each option is written down once, with its check and its documentation. Its type comes from that
- * declaration, so the compiler and the check at run time can't disagree.
+ * Declares the options of calls. Each option is written down once, with its check and its documentation. Its
+ * type comes from that declaration, so the compiler and the check at run time can't disagree.
  *
- * A call obeys an option or refuses it. An ignored one would silently remove a TTL, a delay, a limit or a condition.
+ * A call obeys an option or refuses it. An ignored one would silently remove a TTL, a delay, a limit or a
+ * condition.
  */
 import { invalidArgument } from "../errors";
 import { describeValue } from "../values/bytes";
@@ -15,7 +16,10 @@ export interface Option<T> {
   readonly accepts: (value: unknown) => value is T;
   /** Names a wrong value, if its type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /** Set for an option that makes a write conditional. `undefined` is rejected with this advice, because the write would become unconditional. */
+  /**
+   * Set for an option that makes a write conditional. `undefined` is rejected with this advice, because the
+   * write would become unconditional.
+   */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -34,7 +38,10 @@ export type OptionsOf<Group extends OptionGroup> = {
     ValueOf<Group[Name]> | undefined;
 };
 
-/** Forbids options that the group doesn't declare. Symbol keys are allowed: they are the library's internal options. */
+/**
+ * Forbids options that the group doesn't declare. Symbol keys are allowed: they are the library's internal
+ * options.
+ */
 type NoExtraOptions<Given, Group> = Record<Exclude<keyof Given, keyof Group | symbol>, never>;
 
 export function option<T>(mustBe: string, accepts: (value: unknown) => boolean): Option<T> {
@@ -111,7 +118,10 @@ const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** The fields that identify a `KeyValue` or a `BucketEntry`. A program may pass either as options, to keep the key's `lease`. */
+/**
+ * The fields that identify a `KeyValue` or a `BucketEntry`. A program may pass either as options, to keep the
+ * key's `lease`.
+ */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
 /** The fields of such an object that are data, and are removed before it is checked as options. */
 const KEY_VALUE_DATA = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
@@ -135,7 +145,8 @@ export class CallDeclaration<Group extends OptionGroup> {
   }
 
   /**
-   * Validates the caller's options. An option that is `undefined` counts as missing, unless it is a condition.
+   * Validates the caller's options. An option that is `undefined` counts as missing, unless it is a
+   * condition.
    *
    * @returns The options to use. If the caller passed a `KeyValue`, its data fields are removed.
    * @throws {QuorateError} INVALID_ARGUMENT
@@ -154,7 +165,8 @@ export class CallDeclaration<Group extends OptionGroup> {
   #checkOption(name: string, value: unknown): void {
     const declared = this.options.get(name);
     if (value === undefined) {
-      // Reject `guard: undefined` also if the call has no such option: the caller believes that the call is guarded.
+      // Reject `guard: undefined` also if the call has no such option: the caller believes that the call is
+      // guarded.
       if (declared === undefined && name === "guard") throw this.#unknownOptionError(name);
       if (declared?.ifUndefined === undefined) return;
       throw invalidArgument(`The option ${name} is undefined: ${declared.ifUndefined}`);
@@ -186,7 +198,10 @@ export class CallDeclaration<Group extends OptionGroup> {
   }
 }
 
-/** Returns the check for a call that has no options. Such a function may be passed to `map`, which adds an index argument, so only an object counts as options. */
+/**
+ * Returns the check for a call that has no options. Such a function may be passed to `map`, which adds an
+ * index argument, so only an object counts as options.
+ */
 export function rejectOptions(
   call: string,
   advice?: Readonly<Record<string, string>>,

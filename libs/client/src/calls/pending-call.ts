@@ -15,14 +15,19 @@ export const CALL_OPTIONS = {
   timeoutMs: MILLISECONDS,
   /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
   signal: SIGNAL,
-  /** Gets the header of the response, before the call resolves. Results that have a `header` return the same one. */
+  /**
+   * Gets the header of the response, before the call resolves. Results that have a `header` return the same
+   * one.
+   */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
 /** Validates the options of calls that have only the common ones. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
-/** The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns. */
+/**
+ * The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns.
+ */
 export type AttemptResult =
   | { readonly kind: "ok"; readonly payload: Uint8Array }
   | {
@@ -37,17 +42,26 @@ export type AttemptResult =
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
-      /** True if the request was buffered while no gateway was available, and never sent. The call retries until its timeout, as it does without a leader. */
+      /**
+       * True if the request was buffered while no gateway was available, and never sent. The call retries
+       * until its timeout, as it does without a leader.
+       */
       readonly isHeld?: boolean | undefined;
     };
 
 type FailedAttempt = Extract<AttemptResult, { kind: "failed" }>;
 
 export interface PendingCallOptions<T> extends CallKind {
-  /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
+  /**
+   * Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a
+   * failure.
+   */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** After how many milliseconds an internal step counts as lost, so that it can be retried. See `stepOptions` in policy/retries.ts. */
+  /**
+   * After how many milliseconds an internal step counts as lost, so that it can be retried. See `stepOptions`
+   * in policy/retries.ts.
+   */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -69,14 +83,18 @@ export interface PendingCallDependencies {
 const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
 /** The interval at which an internal step checks whether its request is lost. */
 const LOST_CHECK_MS = 250;
-/** How many times a stale write is resent without a delay. More rejections mean that gateways disagree about the leader. */
+/**
+ * How many times a stale write is resent without a delay. More rejections mean that gateways disagree about
+ * the leader.
+ */
 const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
  *
- * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
- * was refused had no effect, so it is sent again after a new login, and so is one that the leader has refused as stale. A write that finds no connection or no leader waits for one.
+ * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless.
+ * But a write whose token was refused had no effect, so it is sent again after a new login, and so is one
+ * that the leader has refused as stale. A write that finds no connection or no leader waits for one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
@@ -90,7 +108,10 @@ export class PendingCall<T> {
   #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
   #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
-  /** The failure of a write that found no connection. It is kept during the retry, because that attempt may run into the deadline. */
+  /**
+   * The failure of a write that found no connection. It is kept during the retry, because that attempt may
+   * run into the deadline.
+   */
   #unsentReason: FailureReport | undefined;
   #sent = false;
   /** The session of the last attempt. */
@@ -150,7 +171,9 @@ export class PendingCall<T> {
     this.#retryReason = { message: why };
   }
 
-  /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
+  /**
+   * Called before the request is sent. From then on, the outcome of a write is unknown until the response.
+   */
   markSent(session: LoginSession = ANONYMOUS_SESSION, sequenceHeader?: SequenceHeader): void {
     this.#sequenceHeader = sequenceHeader;
     this.#sent = true;

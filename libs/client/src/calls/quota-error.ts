@@ -10,7 +10,9 @@ export class QuotaError extends QuorateError {
   readonly resource: "bytes" | "keys" | "historyBytes" | "writeRate" | "requestRate" | "leases" | "watchers";
   readonly limit: number;
   readonly used: number;
-  /** For a rate: the milliseconds after which the call may succeed. Waiting doesn't help against other limits. */
+  /**
+   * For a rate: the milliseconds after which the call may succeed. Waiting doesn't help against other limits.
+   */
   readonly retryMs: number | undefined;
 
   constructor(

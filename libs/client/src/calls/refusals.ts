@@ -12,7 +12,10 @@ export function isExhausted(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
 }
 
-/** Returns whether a call was rejected only temporarily: the store is full or overloaded, or a rate limit is reached. */
+/**
+ * Returns whether a call was rejected only temporarily: the store is full or overloaded, or a rate limit is
+ * reached.
+ */
 export function isTemporarilyExhausted(error: unknown): boolean {
   return isBusy(error) || (isExhausted(error) && (error as QuorateError).failure === "no-space");
 }
@@ -30,7 +33,10 @@ export function isOversized(error: unknown): boolean {
   return isRefusal(error, "too-many-operations") || isRefusal(error, "too-large");
 }
 
-/** Returns whether a failed call certainly had no effect. False for the code UNKNOWN, because released gateways report some such failures as definite although the write happened. */
+/**
+ * Returns whether a failed call certainly had no effect. False for the code UNKNOWN, because released
+ * gateways report some such failures as definite although the write happened.
+ */
 export function hasHadNoEffect(error: unknown): boolean {
   return error instanceof QuorateError && error.outcome === "definite" && error.code !== "UNKNOWN";
 }

@@ -14,8 +14,8 @@ export interface RetryOptions {
 }
 
 /**
- * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Only for calls that may take effect
- * twice, since an earlier attempt with an unknown outcome may still do so.
+ * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Only for calls
+ * that may take effect twice, since an earlier attempt with an unknown outcome may still do so.
  *
  * @param call Gets the number of the attempt, counted from 1.
  * @throws {QuorateError} Any other failure at once, or the last one when the time is over.

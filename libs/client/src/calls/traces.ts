@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { rejectOptions } from "./options";
 
-// Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
-// manager and tracer provider, and the span of a context, under these two symbols.
+// Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds
+// the registered context manager and tracer provider, and the span of a context, under these two symbols.
 const OTEL_API_KEY = Symbol.for("opentelemetry.js.api.1");
 const OTEL_SPAN_KEY = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -28,7 +28,9 @@ export interface SpanStart {
   readonly name: string;
   readonly kind: "client" | "producer" | "consumer";
   readonly attributes: Attributes;
-  /** A context from another process. It becomes the span's parent, in place of the active span, and its link. */
+  /**
+   * A context from another process. It becomes the span's parent, in place of the active span, and its link.
+   */
   readonly cause?: string | undefined;
 }
 
@@ -122,8 +124,8 @@ function remoteContext(traceparent: string): SpanContext {
 }
 
 /**
- * Runs `work` in the trace of the write that caused an event: its spans and its calls of a client continue that trace. Without
- * OpenTelemetry, or if the write was not sampled, it only runs `work`.
+ * Runs `work` in the trace of the write that caused an event: its spans and its calls of a client continue
+ * that trace. Without OpenTelemetry, or if the write was not sampled, it only runs `work`.
  */
 export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
   return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
@@ -131,14 +133,18 @@ export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
 
 const checkForEachOptions = rejectOptions("forEach", { signal: "Give it to the watch or the informer." });
 
-/** Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends the events. */
+/**
+ * Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends
+ * the events.
+ */
 export async function forEachInTrace<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
   extra?: unknown,
 ): Promise<void> {
   checkForEachOptions(extra);
-  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak its context to the next one.
+  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak
+  // its context to the next one.
   const inCallersContext = AsyncLocalStorage.snapshot();
   for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));
 }

@@ -13,7 +13,10 @@ import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
 import type { SequenceHeader } from "./write-sequencer";
 
-/** Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
+/**
+ * Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large
+ * to be sent.
+ */
 export function sendAttempt(
   transport: Pick<Transport, "request">,
   { subject, payload, timeoutMs, headers, isWrite = false, sequenceHeader: stamp }: AttemptRequest,

@@ -66,7 +66,11 @@ class Bench {
     this.connection.create(spec, next as Revision);
   }
 
-  /** Puts large values one after the other. @returns Their keys. */
+  /**
+   * Puts large values one after the other.
+   *
+   * @returns Their keys.
+   */
   fill(count: number): string[] {
     const keys = Array.from({ length: count }, (_, at) => `key${at}`);
     for (const key of keys) {

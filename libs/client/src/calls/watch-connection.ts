@@ -48,7 +48,10 @@ import {
 } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /** The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by a gateway. */
+  /**
+   * The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by
+   * a gateway.
+   */
   readonly share?: readonly [string, string];
   /** The header with the name of an application. */
   readonly named?: Headers | undefined;
@@ -64,7 +67,10 @@ export interface WatchConnectionOptions {
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
-  /** Heartbeats are sent when the clock shows a multiple of this, together with those of other streams. Default: 1. */
+  /**
+   * Heartbeats are sent when the clock shows a multiple of this, together with those of other streams.
+   * Default: 1.
+   */
   readonly heartbeatGridMs?: number;
   /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
   readonly answerMs: number;
@@ -74,11 +80,17 @@ export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests that open a stream, and fails those that the broker denies. Default: `transport`. */
   readonly requests?: Requests | undefined;
-  /** Settles when everything that the broker has sent so far has arrived. Omit it if the link to the broker is fast. */
+  /**
+   * Settles when everything that the broker has sent so far has arrived. Omit it if the link to the broker is
+   * fast.
+   */
   readonly drained?: (() => Promise<void>) | undefined;
   /** Is notified of each failure to open a stream, and of each success. */
   readonly outage?: Pick<OutageWarning, "failed" | "succeeded"> | undefined;
-  /** Filters deliveries. It is called first for each, with the revision of its fan-out. If it returns false, the delivery is dropped. */
+  /**
+   * Filters deliveries. It is called first for each, with the revision of its fan-out. If it returns false,
+   * the delivery is dropped.
+   */
   readonly accepts?: (origin: WatchOrigin, revision: Revision) => boolean;
   /** Throttles the requests of all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchThrottles | undefined;
@@ -86,7 +98,10 @@ export interface WatchConnectionDependencies {
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /** Receives all items exactly once and in order. It must call `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
+  /**
+   * Receives all items exactly once and in order. It must call `consumed(delivery)`, at once or later. Until
+   * then the items count against the flow control window.
+   */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
@@ -95,7 +110,10 @@ export interface WatchConnectionDependencies {
   ) => void;
   /** Supplies the auth token for requests. Default: none is needed. */
   readonly login?: RequestLogin | undefined;
-  /** Called once if the cluster rejects the user. The connection is then closed. Default: the stream retries forever. */
+  /**
+   * Called once if the cluster rejects the user. The connection is then closed. Default: the stream retries
+   * forever.
+   */
   readonly refused?: (error: QuorateError) => void;
   /** Called when the stream has lost its fan-out or finds none, once until it works again. */
   readonly lost?: (() => void) | undefined;
@@ -106,18 +124,28 @@ export interface WatchConnectionDependencies {
 type Inbound = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
-/** How many times a stream that exceeds the watcher quota retries. The watchers of a lost stream count against the quota until its fan-out notices the loss, and these attempts take longer than that. */
+/**
+ * How many times a stream that exceeds the watcher quota retries. The watchers of a lost stream count against
+ * the quota until its fan-out notices the loss, and these attempts take longer than that.
+ */
 const OVER_QUOTA_ATTEMPTS = 15;
-/** A stream that has never worked gives up after being rejected for this long. With thousands of streams, its throttled attempts may take minutes. Their load would delay the heartbeats of working streams, and it would then displace one of those. */
+/**
+ * A stream that has never worked gives up after being rejected for this long. With thousands of streams, its
+ * throttled attempts may take minutes. Their load would delay the heartbeats of working streams, and it would
+ * then displace one of those.
+ */
 const NEW_STREAM_REFUSED_MS = 10_000;
-/** The number of failed attempts after which `interrupted` is called. They take 2 s if no fan-out runs, and 10 s if it hangs. */
+/**
+ * The number of failed attempts after which `interrupted` is called. They take 2 s if no fan-out runs, and 10
+ * s if it hangs.
+ */
 const INTERRUPTED_ATTEMPTS = 7;
 /** After this many consumed deliveries, an acknowledgement is sent without waiting for the next heartbeat. */
 const DELIVERIES_PER_ACK = 32;
 
 /**
- * A watch stream that survives the loss of messages, fan-outs and the connection to the broker. It is reopened and continues
- * after the last event.
+ * A watch stream that survives the loss of messages, fan-outs and the connection to the broker. It is
+ * reopened and continues after the last event.
  */
 export class WatchConnection {
   readonly #subscriber = new WatchSubscriber();
@@ -137,9 +165,15 @@ export class WatchConnection {
   #mayCountAgainstQuota = false;
   #hasWorked = false;
   #firstRefusedAt: number | undefined;
-  /** True if the current stream has received a message on the subscription. Responses to heartbeats arrive on another subject. */
+  /**
+   * True if the current stream has received a message on the subscription. Responses to heartbeats arrive on
+   * another subject.
+   */
   #hasDelivery = false;
-  /** The connection's count of refused subscriptions when this subscription was created, or last received a message. */
+  /**
+   * The connection's count of refused subscriptions when this subscription was created, or last received a
+   * message.
+   */
   #refusedSubscriptionsBefore = 0;
   #missedHeartbeats = 0;
   #reopenAttempts = 0;
@@ -160,7 +194,8 @@ export class WatchConnection {
   ) {
     const { transport } = dependencies;
     this.#subscription = this.#subscribe();
-    // The next login may be that of another user, to whom the broker would deny this subscription. So it lasts for one connection.
+    // The next login may be that of another user, to whom the broker would deny this subscription. So it
+    // lasts for one connection.
     const inboxMayChange = transport.inboxPrefix !== undefined;
     if (inboxMayChange && transport.status !== "connected") this.#subscription.unsubscribe();
     this.#statusSubscription = transport.onStatus((status) => {
@@ -249,7 +284,8 @@ export class WatchConnection {
       return;
     }
     const hasFreedQuarterWindow = this.#consumedBytes * 4 >= this.options.windowBytes;
-    if (!hasProgressed || (!hasFreedQuarterWindow && this.#consumedDeliveries < DELIVERIES_PER_ACK)) return; // the next heartbeat acknowledges it
+    // The next heartbeat acknowledges it.
+    if (!hasProgressed || (!hasFreedQuarterWindow && this.#consumedDeliveries < DELIVERIES_PER_ACK)) return;
     const { source } = this.#subscriber;
     if (source === undefined) return;
     publishPayload(
@@ -284,7 +320,11 @@ export class WatchConnection {
     return this.dependencies.requests?.refusedSubscriptions ?? 0;
   }
 
-  /** Reopens the stream after a gap in its deliveries, or fails if the broker refused its subscription. The broker doesn't say which subscription it refused, so this one is assumed if the stream has received no delivery. */
+  /**
+   * Reopens the stream after a gap in its deliveries, or fails if the broker refused its subscription. The
+   * broker doesn't say which subscription it refused, so this one is assumed if the stream has received no
+   * delivery.
+   */
   #recoverFromGap(): void {
     if (this.#hasDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
       return this.#reopen();
@@ -311,7 +351,10 @@ export class WatchConnection {
     }
   }
 
-  /** Calls `send` when the throttle allows it. At most one request of each kind is queued, and it is built only when it is sent. */
+  /**
+   * Calls `send` when the throttle allows it. At most one request of each kind is queued, and it is built
+   * only when it is sent.
+   */
   #throttle(kind: keyof WatchThrottles, send: () => void): void {
     const throttle = this.dependencies.pace?.[kind];
     if (throttle === undefined) return send();
@@ -331,8 +374,8 @@ export class WatchConnection {
     if (this.#closed || this.#isLoggingIn) return;
     const { login } = this.dependencies;
     if (login?.isReady === false) return this.#logIn(login, login.session);
-    // Each stream starts with an empty window. Without this check, a consumer that never reads would take another window of
-    // memory after every lost connection.
+    // Each stream starts with an empty window. Without this check, a consumer that never reads would take
+    // another window of memory after every lost connection.
     this.#waitsForWindow = !this.#hasWindowSpace;
     if (this.#waitsForWindow) return;
     this.#isReopening = false;
@@ -363,8 +406,8 @@ export class WatchConnection {
           outage?.failed(describeOpenFailure(result));
           return this.#reopen();
         }
-        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
-        // close the stream after a while.
+        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs
+        // heartbeats, or it would close the stream after a while.
         return this.#sendHeartbeat();
       }
       if (commands.length > 0) this.#scheduleHeartbeat();
@@ -385,12 +428,16 @@ export class WatchConnection {
     return this.dependencies.login?.session ?? ANONYMOUS_SESSION;
   }
 
-  /** Handles a rejection of the user: logs in again if that may help, and otherwise fails the stream. Returns whether there was such a rejection. */
+  /**
+   * Handles a rejection of the user: logs in again if that may help, and otherwise fails the stream. Returns
+   * whether there was such a rejection.
+   */
   #handleRejection(result: RequestResult, session: LoginSession): boolean {
     const { login, refused } = this.dependencies;
     const failure = toAttemptResult(result);
     if (refused === undefined || failure.kind === "ok") return false;
-    // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream that intercepts its requests.
+    // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream
+    // that intercepts its requests.
     if (this.#hasWorked && findInterceptingStream(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
     const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
@@ -403,7 +450,10 @@ export class WatchConnection {
     return true;
   }
 
-  /** Returns whether to give up after a rejection. It is normally retried, because another fan-out may have memory for the watchers. Only the user's quota is the same everywhere. */
+  /**
+   * Returns whether to give up after a rejection. It is normally retried, because another fan-out may have
+   * memory for the watchers. Only the user's quota is the same everywhere.
+   */
   #isLastAttempt(refusal: QuorateError): boolean {
     const now = this.dependencies.clock.now();
     this.#firstRefusedAt ??= now;
@@ -498,14 +548,18 @@ export class WatchConnection {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#handleRejection(result, session)) return;
       if (result.kind === "answer") return this.#receive(result);
-      if (result.kind === "not-sent") return; // disconnected: it continues with the next heartbeat or connection
+      // disconnected: it continues with the next heartbeat or connection.
+      if (result.kind === "not-sent") return;
       this.#missedHeartbeats += 1;
       if (result.kind === "no-responders") this.#reopen();
       else if (this.#missedHeartbeats === 2) this.#reopenIfUnresponsive();
     });
   }
 
-  /** Reopens the stream if the fan-out is still unresponsive after pending data has arrived. On a slow link, responses queue behind a large event, and each new stream would resend that event. */
+  /**
+   * Reopens the stream if the fan-out is still unresponsive after pending data has arrived. On a slow link,
+   * responses queue behind a large event, and each new stream would resend that event.
+   */
   #reopenIfUnresponsive(): void {
     const { drained } = this.dependencies;
     if (drained === undefined) return this.#reopen();

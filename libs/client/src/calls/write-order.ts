@@ -1,9 +1,12 @@
 /**
  * Makes the writes of one key take effect in the order of their calls.
  *
- * Many things can delay a write while a later one overtakes it: it waits for a lease or a schema, is sent in fragments, is retried, or goes to another gateway. So each write is registered as an `OrderedWrite` when it is called, and is sent only after the earlier writes of its keys have finished.
+ * Many things can delay a write while a later one overtakes it: it waits for a lease or a schema, is sent in
+ * fragments, is retried, or goes to another gateway. So each write is registered as an `OrderedWrite` when it
+ * is called, and is sent only after the earlier writes of its keys have finished.
  *
- * That alone would allow only one write of a key per round trip. But the cluster keeps the order within one message, so a write may also be sent in the same message as the writes before it.
+ * That alone would allow only one write of a key per round trip. But the cluster keeps the order within one
+ * message, so a write may also be sent in the same message as the writes before it.
  */
 import { everyKey, rangeIncludes, type KeyRange } from "../values/key-range";
 
@@ -13,7 +16,10 @@ export interface WrittenKeys {
   readonly rangeEnd?: Uint8Array | null;
 }
 
-/** The internal option that passes an `OrderedWrite` on to the steps of its write. It is a symbol, so that applications can't set it. */
+/**
+ * The internal option that passes an `OrderedWrite` on to the steps of its write. It is a symbol, so that
+ * applications can't set it.
+ */
 export const ORDERED_WRITE = Symbol("writePlace");
 
 export interface OrderOptions {
@@ -22,16 +28,27 @@ export interface OrderOptions {
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
 const NO_KEYS: readonly WrittenKeys[] = [];
-/** The most pending range deletes that are tracked, because each write is compared with all of them. Beyond that, the next one counts as a write of every key and replaces them. */
+/**
+ * The most pending range deletes that are tracked, because each write is compared with all of them. Beyond
+ * that, the next one counts as a write of every key and replaces them.
+ */
 const RANGE_WRITES_MAX = 64;
-/** How many finished writes may stay in the list before it is pruned, in addition to as many as are pending. */
+/**
+ * How many finished writes may stay in the list before it is pruned, in addition to as many as are pending.
+ */
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
 export class OrderedWrite {
-  /** False if the write may be sent again after an ordinary response. Later writes must then wait until it has finished. */
+  /**
+   * False if the write may be sent again after an ordinary response. Later writes must then wait until it has
+   * finished.
+   */
   mayShareMessage = true;
-  /** True if a later write of the same keys has or may have taken effect. This write must then not be sent again. */
+  /**
+   * True if a later write of the same keys has or may have taken effect. This write must then not be sent
+   * again.
+   */
   isSuperseded = false;
   /** The message in which it was last sent. */
   #message: object | undefined;
@@ -40,12 +57,17 @@ export class OrderedWrite {
   #successors: OrderedWrite[] | undefined;
   /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
-  /** The number of predecessors that are not queued for the same batch. The write can't be sent until it is 0. */
+  /**
+   * The number of predecessors that are not queued for the same batch. The write can't be sent until it is 0.
+   */
   #blockerCount = 0;
   #hasEnded = false;
   #send: (() => void) | undefined;
 
-  /** @param onDone Called when this write and all earlier writes of its keys have finished. From then on `keys` is empty. */
+  /**
+   * @param onDone Called when this write and all earlier writes of its keys have finished. From then on
+   *   `keys` is empty.
+   */
   constructor(
     public keys: readonly WrittenKeys[],
     private readonly onDone: (write: OrderedWrite) => void,
@@ -90,7 +112,10 @@ export class OrderedWrite {
     return true;
   }
 
-  /** Marks the predecessors as superseded. Called if this write, or a later one in its message, has or may have taken effect. */
+  /**
+   * Marks the predecessors as superseded. Called if this write, or a later one in its message, has or may
+   * have taken effect.
+   */
   supersedePredecessors(): void {
     for (const earlier of this.#predecessors ?? []) earlier.isSuperseded = true;
   }
@@ -129,7 +154,10 @@ export class OrderedWrite {
     }
   }
 
-  /** The work list of writes to advance. Each may wake the next, and thousands of nested calls would overflow the stack. */
+  /**
+   * The work list of writes to advance. Each may wake the next, and thousands of nested calls would overflow
+   * the stack.
+   */
   static #wakeQueue: OrderedWrite[] | undefined;
 
   #wakeSuccessors(): void {
@@ -149,7 +177,10 @@ export class OrderedWrite {
 
 /** The pending writes of one client. */
 export class WriteOrder {
-  /** The last pending write of each key, by the key's hash: strings as map keys would slow a put by 5 %. A hash collision only causes a needless wait. */
+  /**
+   * The last pending write of each key, by the key's hash: strings as map keys would slow a put by 5 %. A
+   * hash collision only causes a needless wait.
+   */
   readonly #lastWriteByKeyHash = new Map<number, OrderedWrite>();
   readonly #rangeWrites = new Set<OrderedWrite>();
   /** All writes that later ones may wait for. Finished ones are pruned from time to time. */

@@ -7,7 +7,10 @@ export interface SequenceHeader {
   readonly text: string;
 }
 
-/** Numbers a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteSequence` explains the protocol. */
+/**
+ * Numbers a client's writes, so that one with an unknown outcome can't take effect after a later one.
+ * `WriteSequence` explains the protocol.
+ */
 export class WriteSequencer {
   readonly #clientId = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;

@@ -18,13 +18,20 @@ export interface ApplicationLinkOptions {
   readonly inboxPrefix: string;
   /** Called with each subject that the broker doesn't let this connection use. */
   readonly onDenied: (subject: string) => void;
-  /** Called with the text of any other error of the broker. It may be about the application's own messages. */
+  /**
+   * Called with the text of any other error of the broker. It may be about the application's own messages.
+   */
   readonly onError: (text: string) => void;
 }
 
 const NO_RESPONDERS = 503;
 
-/** The broker link of a client that uses the application's NATS connection. Closing it ends only its own subscriptions. It uses only the connection's public methods, so any version of the NATS client works. But these report a lost connection late. A request made in that moment may be sent after the reconnect, and ends with an unknown outcome. */
+/**
+ * The broker link of a client that uses the application's NATS connection. Closing it ends only its own
+ * subscriptions. It uses only the connection's public methods, so any version of the NATS client works. But
+ * these report a lost connection late. A request made in that moment may be sent after the reconnect, and
+ * ends with an unknown outcome.
+ */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
   readonly #options: ApplicationLinkOptions;
@@ -134,7 +141,10 @@ export class ApplicationLink implements BrokerLink {
   }
 }
 
-/** Reads the private `protocol.connected`, which both NATS packages have, because the public API has no such property. If it is missing, status events report a disconnect a little later. */
+/**
+ * Reads the private `protocol.connected`, which both NATS packages have, because the public API has no such
+ * property. If it is missing, status events report a disconnect a little later.
+ */
 function isConnected(connection: NatsConnectionLike): boolean {
   const { protocol } = connection as { readonly protocol?: { readonly connected?: boolean } };
   return !connection.isClosed() && protocol?.connected !== false;
@@ -147,14 +157,20 @@ function deniedSubject(event: object): string | undefined {
   return typeof subject === "string" ? subject : undefined;
 }
 
-/** `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in the connection. */
+/**
+ * `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in
+ * the connection.
+ */
 function errorText(event: object, connection: NatsConnectionLike): string {
   const { error, data } = event as { readonly error?: unknown; readonly data?: unknown };
   const { protocol } = connection as { readonly protocol?: { readonly lastError?: unknown } };
   return messageOf(error ?? protocol?.lastError ?? data);
 }
 
-/** Passes a message to its receiver. An exception is rethrown asynchronously: inside the connection it would stop the application's other subscriptions. */
+/**
+ * Passes a message to its receiver. An exception is rethrown asynchronously: inside the connection it would
+ * stop the application's other subscriptions.
+ */
 function deliver(message: NatsMessageLike, receive: LinkReceiver): void {
   try {
     receive(linkMessage(message));

@@ -1,23 +1,38 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { errorResult, SUBSCRIPTION_LIMIT_TEXT } from "../calls/transport-failure";
 
-/** The pending requests to a subject that has never responded, and how many denials the broker has sent for it. */
+/**
+ * The pending requests to a subject that has never responded, and how many denials the broker has sent for
+ * it.
+ */
 interface PendingRequests {
   readonly callbacks: Set<(result: RequestResult) => void>;
   denials: number;
 }
 
-/** Tracks the broker's permission violations, and fails the affected requests at once. The broker reports a violation separately from its request, which would otherwise wait until its timeout. */
+/**
+ * Tracks the broker's permission violations, and fails the affected requests at once. The broker reports a
+ * violation separately from its request, which would otherwise wait until its timeout.
+ */
 export class BrokerDenials {
-  /** While `connect` discovers the cluster, denied subjects are collected here and not reported: the application didn't make those requests. */
+  /**
+   * While `connect` discovers the cluster, denied subjects are collected here and not reported: the
+   * application didn't make those requests.
+   */
   deniedDuringDiscovery: Set<string> | undefined;
-  /** The explanation for failing calls, set by `connect` if the broker had only other clusters. It applies until the cluster has responded. */
+  /**
+   * The explanation for failing calls, set by `connect` if the broker had only other clusters. It applies
+   * until the cluster has responded.
+   */
   missingClusterMessage: string | undefined;
   /** Why the last login has failed. */
   loginError: string | undefined;
   /** Returns true if a denial belongs to a probe of the library. Such a denial is not reported either. */
   handleProbeDenial: ((subject: string) => boolean) | undefined;
-  /** The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next response or connection. */
+  /**
+   * The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next
+   * response or connection.
+   */
   brokerError: string | undefined;
   /** Counts the subscriptions that the broker has refused at its limit. It doesn't tell which they were. */
   refusedSubscriptions = 0;
@@ -33,7 +48,8 @@ export class BrokerDenials {
     const pending = this.#pendingBySubject.get(subject);
     if (pending === undefined) return;
     pending.denials += 1;
-    // A denial doesn't identify its request. With fewer denials than requests, one request may have passed before the permissions changed.
+    // A denial doesn't identify its request. With fewer denials than requests, one request may have passed
+    // before the permissions changed.
     if (pending.denials < pending.callbacks.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
     const hint =
@@ -48,7 +64,10 @@ export class BrokerDenials {
     if (text.includes(SUBSCRIPTION_LIMIT_TEXT)) this.refusedSubscriptions += 1;
   };
 
-  /** Wraps `transport`, so that a request fails as soon as the broker denies it. Subjects that have responded once bypass the tracking. */
+  /**
+   * Wraps `transport`, so that a request fails as soon as the broker denies it. Subjects that have responded
+   * once bypass the tracking.
+   */
   wrap(transport: Pick<Transport, "request">): Pick<Transport, "request"> {
     return {
       request: (subject, payload, options, callback) => {

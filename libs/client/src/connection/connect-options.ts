@@ -24,26 +24,33 @@ const FILE = option<string>(
 
 export const CLIENT_OPTIONS = {
   /**
-   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it.
-   * Default: the name of a given `connection`.
+   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log
+   * and the broker show it. Default: the name of a given `connection`.
    */
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /** The most calls that may be pending. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536. */
+  /**
+   * The most calls that may be pending. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536.
+   */
   pendingCallsMax: LIMIT,
   /**
-   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision. Default: the client
-   * uses the application's OpenTelemetry, and makes spans with it.
+   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision.
+   * Default: the client uses the application's OpenTelemetry, and makes spans with it.
    */
   traceparent: callback<() => string | undefined>(),
-  /** Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default: false. */
+  /**
+   * Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default:
+   * false.
+   */
   traceKeys: BOOLEAN,
-  /** Puts the error message of a failed job into its span. A message may quote the payload. Default: false. */
+  /**
+   * Puts the error message of a failed job into its span. A message may quote the payload. Default: false.
+   */
   traceErrors: BOOLEAN,
   /**
-   * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
-   * login, so that it can return a new password or token while the client runs.
+   * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A
+   * function is called at each login, so that it can return a new password or token while the client runs.
    */
   credentials: option<CredentialsSource>(
     "{ user, password } or { token }, or a function that returns one of them",
@@ -58,7 +65,10 @@ export type ClientOptions = {
 export const CLUSTER_OPTIONS = {
   /** The cluster's name. Default: the only cluster on the broker, which must be running. */
   cluster: STRING,
-  /** What to do if only other clusters respond on the broker. If true, `connect` fails. If false, it doesn't check. By default it succeeds, and calls that fail name the other clusters. */
+  /**
+   * What to do if only other clusters respond on the broker. If true, `connect` fails. If false, it doesn't
+   * check. By default it succeeds, and calls that fail name the other clusters.
+   */
   checkCluster: BOOLEAN,
 };
 /** Which cluster on the broker is meant. */
@@ -75,11 +85,17 @@ export const TLS_OPTIONS = {
 export type TlsOptions = OptionsOf<typeof TLS_OPTIONS>;
 
 export const BROKER_OPTIONS = {
-  /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a list, or have commas between them. */
+  /**
+   * The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a
+   * list, or have commas between them.
+   */
   servers: required(option<string | readonly string[]>("the brokers' addresses", isAddressList)),
   /** The name of the service. The broker's monitoring shows it, too. */
   name: STRING,
-  /** A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is read for each login. */
+  /**
+   * A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is
+   * read for each login.
+   */
   credentialsFile: FILE,
   /** The TLS settings. Any value requires TLS, even `{}`. */
   tls: option<TlsOptions>("an object, such as { trustedCaFile }", isRecord),
@@ -97,7 +113,10 @@ export const SHARED_CONNECTION_OPTIONS = {
       isConnection,
     ),
   ),
-  /** The prefix of the subjects on which the connection may receive. Default: that of the connection, or `_INBOX`. */
+  /**
+   * The prefix of the subjects on which the connection may receive. Default: that of the connection, or
+   * `_INBOX`.
+   */
   inboxPrefix: STRING,
   /** Called when the broker refuses a subject. Must not throw. */
   onDenied: callback<(subject: string) => void>(),

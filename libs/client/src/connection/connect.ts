@@ -30,15 +30,23 @@ export interface OpenConnection {
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
   readonly denials: BrokerDenials;
-  /** Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's. */
+  /**
+   * Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's.
+   */
   readonly choice?: LeaderSearch;
-  /** Returns the inbox prefix that this client would use in the given cluster, or while the cluster is unknown. */
+  /**
+   * Returns the inbox prefix that this client would use in the given cluster, or while the cluster is
+   * unknown.
+   */
   readonly inboxPrefixForCluster: (cluster: string | undefined) => string;
   /** Returns the name of the NATS cluster, if it is also a valid name for a Quorate cluster. */
   readonly brokerCluster: () => string | undefined;
 }
 
-/** Returns the inbox prefix for a user. Other brokers of the cluster may let every client subscribe to `_INBOX`, so a user's responses go to a private inbox. */
+/**
+ * Returns the inbox prefix for a user. Other brokers of the cluster may let every client subscribe to
+ * `_INBOX`, so a user's responses go to a private inbox.
+ */
 function userInboxPrefix(
   cluster: string | undefined,
   user: string | undefined,
@@ -93,7 +101,8 @@ async function connectToBroker(
   const inboxPrefixIn = (cluster: string | undefined): string =>
     userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   let inboxPrefix = inboxPrefixIn(options.cluster);
-  // A member's broker is named after its cluster, so the inbox can be guessed from the server info. That broker would deny the default inbox to a logged-in user, and log an error.
+  // A member's broker is named after its cluster, so the inbox can be guessed from the server info. That
+  // broker would deny the default inbox to a logged-in user, and log an error.
   const guessInboxPrefix = (broker: BrokerServerInfo | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
       inboxPrefix = inboxPrefixIn(natsClusterName(broker));
@@ -149,7 +158,8 @@ async function connectToBroker(
     addresses: (): string[] => knownBrokers.failoverOrder(choice.current.transport.broker?.()?.address),
     dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
-      // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.
+      // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave
+      // its socket open at a paused broker.
       const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(
         broker.url,
         SERVER_INFO_TIMEOUT_MS,
@@ -183,7 +193,9 @@ async function connectToBroker(
   };
 }
 
-/** Splits at commas, as the command line does. In one address with a login, a comma is a part of the password. */
+/**
+ * Splits at commas, as the command line does. In one address with a login, a comma is a part of the password.
+ */
 function splitAddresses(servers: string): string[] {
   return servers.split("@").length === 2 ? [servers] : servers.split(",").map((address) => address.trim());
 }
@@ -226,7 +238,10 @@ function shareConnection(
   };
 }
 
-/** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in `options`. */
+/**
+ * Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in
+ * `options`.
+ */
 export function withDefaultName<Options extends { readonly name?: string | undefined }>(
   options: Options,
 ): Options {

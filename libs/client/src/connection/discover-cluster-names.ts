@@ -17,7 +17,10 @@ export function infoSubject(service: string): string {
   return `$SRV.INFO.${service}`;
 }
 
-/** Returns the sorted names of the clusters whose services respond through the broker. A user without permission for service discovery finds none. */
+/**
+ * Returns the sorted names of the clusters whose services respond through the broker. A user without
+ * permission for service discovery finds none.
+ */
 export async function discoverClusterNames(
   { inboxPrefix, services, listenMs, expected }: DiscoveryOptions,
   {
@@ -40,7 +43,10 @@ export async function discoverClusterNames(
   return [...clusters].sort();
 }
 
-/** Extracts cluster names from the subjects in a service's INFO, such as `quorate.NAME.kv.put`. Any client may respond, so the text may not be an INFO. */
+/**
+ * Extracts cluster names from the subjects in a service's INFO, such as `quorate.NAME.kv.put`. Any client may
+ * respond, so the text may not be an INFO.
+ */
 function parseClusterNames(info: string): string[] {
   return Array.from(info.matchAll(/"subject":"quorate\.([\w-]{1,64})\./g), ([, name]) => name!);
 }

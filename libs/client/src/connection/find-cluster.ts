@@ -5,7 +5,10 @@ import { invalidArgument, QuorateError } from "../errors";
 import { discoverClusterNames, infoSubject } from "./discover-cluster-names";
 import { openConnection, type AnyConnectOptions, type OpenConnection } from "./connect";
 
-/** `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT for a missing one. */
+/**
+ * `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT
+ * for a missing one.
+ */
 export class UnknownClusterError extends QuorateError {
   constructor(
     code: "NOT_FOUND" | "INVALID_ARGUMENT",
@@ -21,14 +24,17 @@ export class UnknownClusterError extends QuorateError {
 const PROBE_TIMEOUT_MS = 1000;
 /** How long one round of service discovery collects responses. The number of responders is unknown. */
 const LISTEN_MS = 250;
-/** How many discovery rounds to try while nothing responds. Without a cluster name the client can't continue, so it waits longer for a busy gateway. */
+/**
+ * How many discovery rounds to try while nothing responds. Without a cluster name the client can't continue,
+ * so it waits longer for a busy gateway.
+ */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
 /** A fan-out shows that its cluster exists, also before a gateway is up. */
 const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 
 /**
- * Connects to the broker, and finds the cluster's name or checks it. Any name passes unless `checkCluster` is true, because
- * its cluster may start later. Calls that fail until then tell which clusters there are.
+ * Connects to the broker, and finds the cluster's name or checks it. Any name passes unless `checkCluster` is
+ * true, because its cluster may start later. Calls that fail until then tell which clusters there are.
  *
  * @throws {UnknownClusterError}
  */
@@ -101,7 +107,10 @@ class ClusterSearch {
     return "no cluster answers on the broker";
   }
 
-  /** Checks a configured cluster name, and returns it. Throws if the name is wrong, or if the cluster's responses could not reach this connection. */
+  /**
+   * Checks a configured cluster name, and returns it. Throws if the name is wrong, or if the cluster's
+   * responses could not reach this connection.
+   */
   async confirmCluster(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const batchSubject = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayHaveSubscriber(batchSubject)) && !this.isInboxDenied) return cluster;
@@ -113,7 +122,8 @@ class ClusterSearch {
     };
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
-    // Another account sends its responses only to inboxes with the right name, so the other clusters can't be listed.
+    // Another account sends its responses only to inboxes with the right name, so the other clusters can't be
+    // listed.
     const mayBeInOtherAccount = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
     if (mayBeInOtherAccount && (await this.#hasOnlyOtherGateways(batchSubject)))
       reportMissing("There was another, whose name this account can't ask for");
@@ -133,7 +143,10 @@ class ClusterSearch {
     return any === true && own === false;
   }
 
-  /** Discovers clusters when no name is configured. A logged-in client may have guessed its inbox wrongly from the server info, at a broker that only looks like a member's. So the default inbox is tried too. */
+  /**
+   * Discovers clusters when no name is configured. A logged-in client may have guessed its inbox wrongly from
+   * the server info, at a broker that only looks like a member's. So the default inbox is tried too.
+   */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
@@ -169,15 +182,17 @@ class ClusterSearch {
   }
 
   /**
-   * Returns false if the broker refuses the subject or has no subscriber for it. Only the broker is waited for, and no service
-   * sees a request: a cluster that is busy, has no majority or wants a user makes no difference.
+   * Returns false if the broker refuses the subject or has no subscriber for it. Only the broker is waited
+   * for, and no service sees a request: a cluster that is busy, has no majority or wants a user makes no
+   * difference.
    */
   async #mayHaveSubscriber(subject: string): Promise<boolean> {
     const { transport } = this.connected;
     const result = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
-    // The broker's refusal comes before the end of the first flush, but the connection reports it some turns later.
+    // The broker's refusal comes before the end of the first flush, but the connection reports it some turns
+    // later.
     const flushed = transport.flush().then(() => transport.flush());
     const kind = await Promise.race([result.promise, flushed.catch(() => undefined)]);
     return kind !== "no-responders" && !this.#denied.has(subject);

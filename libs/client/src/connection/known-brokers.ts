@@ -11,7 +11,10 @@ export interface KnownBroker extends BrokerAddress {
   readonly rank: number;
 }
 
-/** The brokers that the client may fail over to. Those that are no longer announced are kept for a while, because a partitioned broker withdraws the others' addresses just when the client needs them. */
+/**
+ * The brokers that the client may fail over to. Those that are no longer announced are kept for a while,
+ * because a partitioned broker withdraws the others' addresses just when the client needs them.
+ */
 export class KnownBrokers {
   /** By address. */
   readonly #brokers = new Map<string, KnownBroker>();

@@ -17,8 +17,8 @@ export interface NatsSubscriptionLike {
 }
 
 /**
- * The parts of a NATS connection that the library uses. The connections of `nats` and of its successor `@nats-io/transport-node`
- * have them.
+ * The parts of a NATS connection that the library uses. The connections of `nats` and of its successor
+ * `@nats-io/transport-node` have them.
  */
 export interface NatsConnectionLike {
   readonly info?:

@@ -11,13 +11,20 @@ import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure"
 import { warnOnce } from "../warnings";
 import type { OpenConnection } from "./connect";
 
-/** How long a request is buffered while no gateway responds. The call is then told that it was not sent, and retries. So if it times out, its outcome is definite. */
+/**
+ * How long a request is buffered while no gateway responds. The call is then told that it was not sent, and
+ * retries. So if it times out, its outcome is definite.
+ */
 const BUFFER_MS = 1000;
 
 /**
  * Routes a client's requests to a responsive gateway or fan-out, and explains the failure if there is none.
  *
- * Between NATS accounts and over a leaf node, each direction has its own permissions, and no broker reports a message that it drops. So a write could take effect although its caller never gets the response. To prevent that, a request waits until a probe has received a response. The client doesn't try other inboxes, because other users may subscribe to those. Nor does `connect` fail, because a gateway that hangs for a while looks the same.
+ * Between NATS accounts and over a leaf node, each direction has its own permissions, and no broker reports a
+ * message that it drops. So a write could take effect although its caller never gets the response. To prevent
+ * that, a request waits until a probe has received a response. The client doesn't try other inboxes, because
+ * other users may subscribe to those. Nor does `connect` fail, because a gateway that hangs for a while looks
+ * the same.
  */
 export class ServiceRequests implements Requests {
   readonly #instances: InstanceChoice;
@@ -77,7 +84,10 @@ export class ServiceRequests implements Requests {
     else queueMicrotask(() => callback({ kind: "not-sent", reason }));
   }
 
-  /** Sends the buffered requests and all later ones without a probe, unless responses are known to get lost. Called before the connection is closed. */
+  /**
+   * Sends the buffered requests and all later ones without a probe, unless responses are known to get lost.
+   * Called before the connection is closed.
+   */
   stopChecking(): void {
     if (this.#isInboxVerified || !this.#hasBufferTimedOut) this.#instances.stop();
   }
@@ -90,7 +100,10 @@ export class ServiceRequests implements Requests {
     return this.#verifiedInbox === this.#inboxPrefix;
   }
 
-  /** Adds the broker's last error to a failure. The broker doesn't say which message it has refused, so the outcome stays as it is. */
+  /**
+   * Adds the broker's last error to a failure. The broker doesn't say which message it has refused, so the
+   * outcome stays as it is.
+   */
   #withBrokerError(result: RequestResult): RequestResult {
     const { denials } = this.connected;
     if (result.kind === "answer") denials.brokerError = undefined;

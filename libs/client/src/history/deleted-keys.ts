@@ -8,9 +8,14 @@ import { withJson } from "../json";
 
 export const DELETED_KEYS_OPTIONS = {
   ...HISTORY_OPTIONS,
-  /** True leaves out `previous`, so that no values are read. A `get` at the revision before a deletion returns one. Default: false. */
+  /**
+   * True leaves out `previous`, so that no values are read. A `get` at the revision before a deletion returns
+   * one. Default: false.
+   */
   keysOnly: BOOLEAN,
-  /** Only the deletions after this revision count. The older history is not read, which is faster. Default: 0. */
+  /**
+   * Only the deletions after this revision count. The older history is not read, which is faster. Default: 0.
+   */
   after: REVISION,
 };
 export type DeletedKeysOptions = OptionsOf<typeof DELETED_KEYS_OPTIONS>;
@@ -49,7 +54,9 @@ export async function readDeletedKeys(
 ): Promise<DeletedKeys> {
   /** The deleted keys, ordered by their last deletion. */
   const deletions = new Map<string, DeletedKey>();
-  /** One iterator for all evictions, because a new one would have to skip the slots of all removed keys again. */
+  /**
+   * One iterator for all evictions, because a new one would have to skip the slots of all removed keys again.
+   */
   let oldest: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;

@@ -9,8 +9,9 @@ export interface EventSpan {
 }
 
 /**
- * Yields the past events of a range in order, with their previous values. One window of the watch is in memory, and the rest waits in the
- * store for as long as the caller takes. So there is no time limit: `signal` ends the read.
+ * Yields the past events of a range in order, with their previous values. One window of the watch is in
+ * memory, and the rest waits in the store for as long as the caller takes. So there is no time limit:
+ * `signal` ends the read.
  *
  * @throws {WatchCompactedError} After the events before the compaction.
  */
@@ -23,7 +24,8 @@ export async function* eventBatches(
   let events: WatchEvent[] = [];
   let pendingAcks: (() => void)[] = [];
   let wake = (): void => undefined;
-  // The events of the compacted revision itself can be watched, but lack their previous values. So the watch begins one revision early.
+  // The events of the compacted revision itself can be watched, but lack their previous values. So the watch
+  // begins one revision early.
   const revisions = { first: after, last: until };
   await using reader = read(
     { range, revisions, previous: true, signal, timeoutMs: Number.MAX_SAFE_INTEGER },

@@ -32,8 +32,8 @@ export interface KeyHistory {
   /** The store's revision at the time of the read. The history has every change up to it. */
   readonly revision: number;
   /**
-   * The revision up to which history was compacted, or 0. The oldest version may be the one that the key had then. Everything
-   * before is gone, and whether there was anything can't be known.
+   * The revision up to which history was compacted, or 0. The oldest version may be the one that the key had
+   * then. Everything before is gone, and whether there was anything can't be known.
    */
   readonly compactRevision: number;
   /** True if older versions are kept, but there are more than `limit`. */

@@ -28,24 +28,37 @@ export interface PastEventsReceiver {
   /** Called for each event, in revision order. */
   readonly event: (event: WatchEvent) => void;
   /**
-   * Called when the history up to this revision was compacted. The events restart after it. May be called several times.
+   * Called when the history up to this revision was compacted. The events restart after it. May be called
+   * several times.
    *
    * @param signal Ends requests when the read ends.
    */
   readonly compacted: (revision: number, signal: AbortSignal) => Promise<void>;
-  /** Called after the events of each delivery. Further deliveries wait in the store until `consumed` is called. Default: none waits. */
+  /**
+   * Called after the events of each delivery. Further deliveries wait in the store until `consumed` is
+   * called. Default: none waits.
+   */
   readonly delivered?: (consumed: () => void) => void;
 }
 
 /** The revision of the first change in a store. */
 const FIRST_REVISION = 2;
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** The interval of progress requests. A progress notification proves that no more events of the range will come. */
+/**
+ * The interval of progress requests. A progress notification proves that no more events of the range will
+ * come.
+ */
 const PROGRESS_INTERVAL_MS = 100;
 
-/** Reads the uncompacted events of a range. etcd's API has no request for that, so this class watches the range from the oldest available revision up to the current one. */
+/**
+ * Reads the uncompacted events of a range. etcd's API has no request for that, so this class watches the
+ * range from the oldest available revision up to the current one.
+ */
 export class PastEventsReader implements AsyncDisposable {
-  /** Resolves after the last event, with the store's revision when the read began, or a later one up to which history was compacted. */
+  /**
+   * Resolves after the last event, with the store's revision when the read began, or a later one up to which
+   * history was compacted.
+   */
   readonly revision: Promise<number>;
   readonly #done = Promise.withResolvers<number>();
   readonly #connection: WatchStream;

@@ -3,10 +3,15 @@ import type { ClusterInspection } from "../admin/cluster-inspection";
 import { QuorateError } from "../errors";
 import { withJson } from "../json";
 
-/** The timeout for reading the times. It allows for the second that a gateway waits for a member that hangs. */
+/**
+ * The timeout for reading the times. It allows for the second that a gateway waits for a member that hangs.
+ */
 const REVISION_TIMES_TIMEOUT_MS = 3000;
 
-/** Adds the time to each change, where it is known. A history is useful without times, so a failure to read them is ignored. */
+/**
+ * Adds the time to each change, where it is known. A history is useful without times, so a failure to read
+ * them is ignored.
+ */
 export async function withTimes<T extends { readonly revision: number; readonly time?: RevisionTime }>(
   changes: readonly T[],
   inspection: Pick<ClusterInspection, "revisionTimes">,

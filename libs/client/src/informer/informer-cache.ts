@@ -7,7 +7,10 @@ import type { Change } from "./informer-event";
 /** Decodes the value of a key. If it throws, only that key becomes invalid. */
 export type Decode<T> = (keyValue: KeyValue) => T;
 
-/** The decoded keys of a range at one revision. It is indexed by binary strings, which take less memory than byte arrays. */
+/**
+ * The decoded keys of a range at one revision. It is indexed by binary strings, which take less memory than
+ * byte arrays.
+ */
 export class InformerCache<T> {
   #entries = new Map<string, AnyEntry<T>>();
   #canCompareRevisions = true;
@@ -42,7 +45,9 @@ export class InformerCache<T> {
     return { key, before, after: undefined, revision };
   }
 
-  /** Called after a restore. Until the next `replace`, a key with the same revision may have another value. */
+  /**
+   * Called after a restore. Until the next `replace`, a key with the same revision may have another value.
+   */
   markRestored(): void {
     this.#canCompareRevisions = false;
   }

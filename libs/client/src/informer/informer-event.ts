@@ -8,15 +8,15 @@ interface EventHead extends Traced {
   /** The key read as UTF-8. */
   readonly keyText: string;
   /**
-   * The revision of the change. For a deletion that was found by reading the range again, it is the latest possible revision.
-   * The events of one key have rising revisions. Events of different keys may not.
+   * The revision of the change. For a deletion that was found by reading the range again, it is the latest
+   * possible revision. The events of one key have rising revisions. Events of different keys may not.
    */
   readonly revision: number;
 }
 
 /**
- * A change of a key in the cache. `invalid` means that the new value can't be decoded: the cache drops the old value, but the
- * key still exists. When the key becomes valid again, it is `added`.
+ * A change of a key in the cache. `invalid` means that the new value can't be decoded: the cache drops the
+ * old value, but the key still exists. When the key becomes valid again, it is `added`.
  */
 export type InformerEvent<T> =
   | (EventHead & { readonly type: "added"; readonly new: InformerEntry<T> })
@@ -37,7 +37,10 @@ export interface Change<T> extends Traced {
   readonly revision: number;
 }
 
-/** Returns the events of a change: none without a difference, and two if the key was deleted and created again. */
+/**
+ * Returns the events of a change: none without a difference, and two if the key was deleted and created
+ * again.
+ */
 export function toInformerEvents<T>(change: Change<T>): InformerEvent<T>[] {
   return diffToEvents(change).map(withJson);
 }

@@ -11,7 +11,9 @@ export interface InformerEventsOptions {
 /**
  * The events for one listener: `for await (const event of informer.events())`.
  *
- * A slow listener delays neither the cache nor other listeners. Up to `pendingMax` changes are buffered individually. Beyond that, the changes of a key are coalesced into one, so that at most one more change is buffered for each key.
+ * A slow listener delays neither the cache nor other listeners. Up to `pendingMax` changes are buffered
+ * individually. Beyond that, the changes of a key are coalesced into one, so that at most one more change is
+ * buffered for each key.
  */
 export class InformerEvents<T>
   implements AsyncIterable<InformerEvent<T>>, AsyncIterator<InformerEvent<T>, undefined>, AsyncDisposable
@@ -31,12 +33,19 @@ export class InformerEvents<T>
     return this;
   }
 
-  /** Returns the next event. Await each call before the next one. @throws The error that ended the informer, once. */
+  /**
+   * Returns the next event. Await each call before the next one.
+   *
+   * @throws The error that ended the informer, once.
+   */
   next(): Promise<IteratorResult<InformerEvent<T>, undefined>> {
     return this.#reader.next();
   }
 
-  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the events end. If the handler throws, they end. */
+  /**
+   * Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the
+   * events end. If the handler throws, they end.
+   */
   forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
   forEach(handler: (event: InformerEvent<T>) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);

@@ -7,7 +7,11 @@ import type { InformerEvent } from "./informer-event";
 const seed = process.env["QUORATE_SEED"];
 const seeds = seed === undefined ? Array.from({ length: 40 }, (_, at) => at + 1) : [Number(seed)];
 
-/** Applies a listener's events to an empty map. @returns What is wrong with them. */
+/**
+ * Applies a listener's events to an empty map.
+ *
+ * @returns What is wrong with them.
+ */
 class Listener {
   readonly keys = new Map<string, { readonly value: string; readonly modRevision: number } | "invalid">();
   readonly violations: string[] = [];

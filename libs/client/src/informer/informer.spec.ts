@@ -174,7 +174,8 @@ describe("Informer.waitFor", () => {
     await bench.settled(informer.waitFor(1)); // before the first list
     await bench.settled(informer.waitFor(bench.store.put("/a", "1")));
     expect(informer.get("/a")?.value).toBe("1");
-    await bench.settled(informer.waitFor(bench.store.put("other", "1"))); // outside the range, so without an event
+    // Outside the range, so without an event.
+    await bench.settled(informer.waitFor(bench.store.put("other", "1")));
     expect(informer.revision).toBe(3);
   });
 

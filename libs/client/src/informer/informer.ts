@@ -41,7 +41,10 @@ export const INFORMER_OPTIONS = {
   pageKeys: POSITIVE_INTEGER,
   /** The most keys to cache. More end the informer with {@link InformerFullError}. Default: 1,000,000. */
   keysMax: POSITIVE_INTEGER,
-  /** The most changes that are buffered individually for a listener. Beyond that, changes of the same key are coalesced. Default: 10,000. */
+  /**
+   * The most changes that are buffered individually for a listener. Beyond that, changes of the same key are
+   * coalesced. Default: 10,000.
+   */
   pendingMax: POSITIVE_INTEGER,
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
@@ -77,19 +80,23 @@ const DEFAULT_PENDING_MAX = 10_000;
 const PROGRESS_INTERVAL_MS = 100;
 
 /**
- * Caches the decoded keys of a range and keeps them up to date. It reads the range once and then watches it. If the history
- * that the watch needs was compacted, or the store was restored from a backup, it reads the range again.
+ * Caches the decoded keys of a range and keeps them up to date. It reads the range once and then watches it.
+ * If the history that the watch needs was compacted, or the store was restored from a backup, it reads the
+ * range again.
  *
  * Guarantees:
  *
- * 1. The cache is the exact state of the range at `revision`, which falls only after a restore. A transaction becomes visible as a whole.
- * 2. A listener first gets an `added` event for each cached key, then every change once, in order for each key.
- * 3. Changes found by reading the range again are normal events. A key that was created and deleted in between has none.
+ * 1. The cache is the exact state of the range at `revision`, which falls only after a restore. A transaction
+ *    becomes visible as a whole.
+ * 2. A listener first gets an `added` event for each cached key, then every change once, in order for each
+ *    key.
+ * 3. Changes found by reading the range again are normal events. A key that was created and deleted in
+ *    between has none.
  * 4. Neither a slow listener nor an invalid value delays the cache.
  * 5. After a failure, each read throws that error.
  *
- * Memory: the decoded keys, twice while the range is read again; 1 MiB of events; for each listener up to `pendingMax` changes
- * plus one for each key.
+ * Memory: the decoded keys, twice while the range is read again; 1 MiB of events; for each listener up to
+ * `pendingMax` changes plus one for each key.
  */
 export class Informer<T> implements AsyncDisposable {
   /** Resolves when the range was read for the first time. Rejects if the informer ends before. */
@@ -174,7 +181,10 @@ export class Informer<T> implements AsyncDisposable {
     for (const entry of this.#checkedCache.values()) if (!entry.isValid) yield entry;
   }
 
-  /** Starts a listener, which first gets an `added` event for each cached key. There may be any number of listeners. */
+  /**
+   * Starts a listener, which first gets an `added` event for each cached key. There may be any number of
+   * listeners.
+   */
   events(): InformerEvents<T>;
   events(extra?: unknown): InformerEvents<T> {
     checkEventsOptions(extra);
@@ -191,8 +201,9 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   /**
-   * Waits until the cache includes `revision`, such as that of a write just made. The write may be to any key. It takes about
-   * as long as an event. Only `signal` and `timeoutMs` limit the time, also for a revision that doesn't exist yet.
+   * Waits until the cache includes `revision`, such as that of a write just made. The write may be to any
+   * key. It takes about as long as an event. Only `signal` and `timeoutMs` limit the time, also for a
+   * revision that doesn't exist yet.
    *
    * @throws The signal's reason, or the error that ended the informer.
    */
@@ -331,7 +342,10 @@ export class Informer<T> implements AsyncDisposable {
     this.#waiters.resolveUpTo(revision);
   }
 
-  /** Requests progress periodically while a caller waits, because a fan-out that is down or lagging doesn't respond. */
+  /**
+   * Requests progress periodically while a caller waits, because a fan-out that is down or lagging doesn't
+   * respond.
+   */
   #requestProgress(): void {
     this.#progressTimer = undefined;
     if (this.#waiters.size === 0 || this.isEnded) return;

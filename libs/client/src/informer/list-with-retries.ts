@@ -24,7 +24,8 @@ const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorC
 ]);
 
 /**
- * Repeats `list` with growing delays until it succeeds, also during a long outage or after a compaction between two pages.
+ * Repeats `list` with growing delays until it succeeds, also during a long outage or after a compaction
+ * between two pages.
  *
  * @throws The error of `list` if another attempt would have it too. CANCELLED if the signal is aborted.
  */

@@ -1,4 +1,7 @@
-/** Conditional writes of one key or range, which depend on a revision, a guard or the key's lease. Each is sent as a transaction. */
+/**
+ * Conditional writes of one key or range, which depend on a revision, a guard or the key's lease. Each is
+ * sent as a transaction.
+ */
 import { decodeUtf8 } from "@quorate/base";
 import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
@@ -69,11 +72,13 @@ export async function putIf(
       : expiring.write({ ...callOptions, lease, ttlSeconds }, ({ lease: shared, ...call }) =>
           put({ lease: shared, ignoreLease }, hasLease, call),
         );
-  // The expected revision shows whether the key exists, so `ignoreLease` is safe: an existing key keeps its lease, or its lack of one.
+  // The expected revision shows whether the key exists, so `ignoreLease` is safe: an existing key keeps its
+  // lease, or its lack of one.
   if (conditions.revision !== undefined && ttlSeconds === undefined && lease === undefined)
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
-  // Try the two cases in separate transactions, because one with both branches would carry the value twice. Another client may attach a lease in between, hence the loop.
+  // Try the two cases in separate transactions, because one with both branches would carry the value twice.
+  // Another client may attach a lease in between, hence the loop.
   options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));
@@ -112,7 +117,8 @@ async function tryConditionalWrite(
     if (hasLease === (lease === 0n)) return undefined;
     if (guard !== undefined) throw new GuardError(guard);
   }
-  // Report a failed guard in preference to a conflict: a client that has lost its lock must stop, not read again and retry.
+  // Report a failed guard in preference to a conflict: a client that has lost its lock must stop, not read
+  // again and retry.
   if (guard !== undefined) await checkGuard(guard, options, client);
   const name = JSON.stringify(decodeUtf8(key).slice(0, KEY_CHARACTERS_MAX));
   if (verb === "create")

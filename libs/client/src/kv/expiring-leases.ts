@@ -8,13 +8,14 @@ import { BOOLEAN, SECONDS, type OptionsOf } from "../calls/options";
 
 export const TTL_OPTIONS = {
   /**
-   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to whole seconds, but at most a minute longer.
-   * This needs no lease, so `lease` must not be given.
+   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to
+   * whole seconds, but at most a minute longer. This needs no lease, so `lease` must not be given.
    */
   ttlSeconds: SECONDS,
   /**
-   * A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is then for a key without one.
-   * Default: true for `update`, and for a key that the function of `transact` has read, unless `ttlSeconds` or `lease` is given.
+   * A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is
+   * then for a key without one. Default: true for `update`, and for a key that the function of `transact` has
+   * read, unless `ttlSeconds` or `lease` is given.
    */
   keepTtl: BOOLEAN,
 };
@@ -34,10 +35,16 @@ export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & Lea
   return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
 }
 
-/** The upper 32 bits of the id of a shared lease: "QTTL" in ASCII. One in two billion random ids from the cluster has them too. */
+/**
+ * The upper 32 bits of the id of a shared lease: "QTTL" in ASCII. One in two billion random ids from the
+ * cluster has them too.
+ */
 const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
-/** @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL expire. */
+/**
+ * @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL
+ *   expire.
+ */
 export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   if (id >> 32n !== SHARED_LEASE_ID_PREFIX) return;
   const advice = verb === "renew" ? "Write the key again, as touch(key, ttlSeconds) does" : "Delete the key";
@@ -46,7 +53,10 @@ export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   );
 }
 
-/** Returns whether a put may have failed because of its shared lease. The lease may be gone, because it was revoked or this process was suspended. Or it has a key that the user may no longer write. */
+/**
+ * Returns whether a put may have failed because of its shared lease. The lease may be gone, because it was
+ * revoked or this process was suspended. Or it has a key that the user may no longer write.
+ */
 export function mayBeDueToLease(error: unknown): boolean {
   return (
     (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
@@ -60,15 +70,19 @@ interface SharedLease {
   keyCount: number;
 }
 
-/** The most keys per shared lease. The cluster deletes all keys of a lease at once, so there must not be too many. */
+/**
+ * The most keys per shared lease. The cluster deletes all keys of a lease at once, so there must not be too
+ * many.
+ */
 const LEASE_KEYS_MAX = 1000;
 const JOIN_SECONDS_MAX = 60;
 
 /**
- * Leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share one, as in
- * Kubernetes, so a busy client needs a few leases instead of one for each write.
+ * Leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share
+ * one, as in Kubernetes, so a busy client needs a few leases instead of one for each write.
  *
- * Nobody renews these leases. So each one ends by itself, also if the client dies, the write fails, or its keys are deleted.
+ * Nobody renews these leases. So each one ends by itself, also if the client dies, the write fails, or its
+ * keys are deleted.
  */
 export class ExpiringLeases {
   /** The lease that new keys join, by its TTL. */
@@ -84,7 +98,8 @@ export class ExpiringLeases {
   /**
    * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both.
    *
-   * @throws {QuorateError} The error of `write`. If there is no lease, nothing was written, and the outcome is definite.
+   * @throws {QuorateError} The error of `write`. If there is no lease, nothing was written, and the outcome
+   *   is definite.
    */
   async write<T>(
     { ttlSeconds, lease, ...options }: WriteOptions,

@@ -17,7 +17,10 @@ const GUARD: Option<Condition> = {
 };
 
 export const GUARD_OPTIONS = {
-  /** The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects with a {@link GuardError}. `undefined` is refused. */
+  /**
+   * The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects
+   * with a {@link GuardError}. `undefined` is refused.
+   */
   guard: GUARD,
 };
 export type GuardOptions = OptionsOf<typeof GUARD_OPTIONS>;
@@ -31,7 +34,9 @@ export class GuardError extends QuorateError {
   }
 }
 
-/** The namespace of each guard. A lock or a job may belong to another namespace than the write that it guards. */
+/**
+ * The namespace of each guard. A lock or a job may belong to another namespace than the write that it guards.
+ */
 const GUARD_NAMESPACES = new WeakMap<Condition, KeySpace>();
 
 /** Records the namespace to which the key of a guard belongs, and returns the guard. */

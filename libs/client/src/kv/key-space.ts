@@ -25,9 +25,12 @@ interface Answer {
 }
 
 /**
- * A namespace: the keys that a client sees. These are all keys of the cluster, or those under a prefix, with the prefix removed.
+ * A namespace: the keys that a client sees. These are all keys of the cluster, or those under a prefix, with
+ * the prefix removed.
  *
- * The prefix is added to requests just before they are encoded, and removed from responses just after they are decoded. So every call works in a namespace without knowing of it. A range without an upper bound ends where the prefix ends.
+ * The prefix is added to requests just before they are encoded, and removed from responses just after they
+ * are decoded. So every call works in a namespace without knowing of it. A range without an upper bound ends
+ * where the prefix ends.
  */
 export class KeySpace {
   /** All keys of the cluster. */
@@ -67,7 +70,10 @@ export class KeySpace {
     return end === undefined ? { start: key } : { start: key, end: this.#prefixRangeEnd(end) };
   }
 
-  /** Clips an absolute range to this namespace, and removes the prefix. Returns `undefined` if the range lies outside. */
+  /**
+   * Clips an absolute range to this namespace, and removes the prefix. Returns `undefined` if the range lies
+   * outside.
+   */
   ownPart(range: KeyRange): KeyRange | undefined {
     if (this.prefix.length === 0) return range;
     const { start, end } = range;

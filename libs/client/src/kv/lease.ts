@@ -33,10 +33,12 @@ export class LeaseLostError extends JsonError {
 const RETRY_MS_MAX = 500;
 
 /**
- * A lease that is renewed every third of its TTL until it is disposed of. Disposing of it revokes it and deletes its keys.
+ * A lease that is renewed every third of its TTL until it is disposed of. Disposing of it revokes it and
+ * deletes its keys.
  *
- * It is lost when the cluster reports so, or when no renewal was acknowledged for one TTL. That time counts from when the last
- * acknowledged renewal was *sent*, so the client never notices the loss later than the cluster. Stop the protected work then.
+ * It is lost when the cluster reports so, or when no renewal was acknowledged for one TTL. That time counts
+ * from when the last acknowledged renewal was *sent*, so the client never notices the loss later than the
+ * cluster. Stop the protected work then.
  */
 export class Lease implements AsyncDisposable {
   readonly id: bigint;
@@ -65,17 +67,24 @@ export class Lease implements AsyncDisposable {
     return toJsonValue({ id: this.id, ttlSeconds: this.ttlSeconds });
   }
 
-  /** Aborted with a {@link LeaseLostError} when the lease is lost. Disposing of it doesn't abort the signal. */
+  /**
+   * Aborted with a {@link LeaseLostError} when the lease is lost. Disposing of it doesn't abort the signal.
+   */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** The milliseconds for which the lease certainly exists without another renewal. 0 after it was lost or revoked. */
+  /**
+   * The milliseconds for which the lease certainly exists without another renewal. 0 after it was lost or
+   * revoked.
+   */
   get remainingMs(): number {
     return this.#hasEnded ? 0 : Math.max(0, this.#aliveUntil - this.#clock.now());
   }
 
-  /** Revokes the lease and deletes its keys. Idempotent, and does nothing if the lease doesn't exist any more. */
+  /**
+   * Revokes the lease and deletes its keys. Idempotent, and does nothing if the lease doesn't exist any more.
+   */
   revoke(): Promise<void> {
     this.#stop();
     this.#revocation ??= this.#calls.revoke(this.id).catch((error: unknown) => {

@@ -32,8 +32,8 @@ const PAGE_KEYS_MAX = 1000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Reads a range in pages, all at one revision. By default that of the first page, a linearizable read, so the pages include
- * every write acknowledged before. The next page is read when the caller asks for it.
+ * Reads a range in pages, all at one revision. By default that of the first page, a linearizable read, so the
+ * pages include every write acknowledged before. The next page is read when the caller asks for it.
  *
  * @returns Pages whose `revision` is that of the whole list: watch from the next one to miss nothing.
  * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.

@@ -45,7 +45,10 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/** An internal option that marks a range request as a worker's request for jobs, so that the server offers different jobs to different workers. It is a symbol, so that applications can't set it. */
+/**
+ * An internal option that marks a range request as a worker's request for jobs, so that the server offers
+ * different jobs to different workers. It is a symbol, so that applications can't set it.
+ */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -53,7 +56,10 @@ export interface OfferOptions {
 }
 
 export const PUT_OPTIONS = {
-  /** The lease to attach the key to. The key is deleted when the lease ends. Default: no lease, also if the key had one. */
+  /**
+   * The lease to attach the key to. The key is deleted when the lease ends. Default: no lease, also if the
+   * key had one.
+   */
   lease: ID,
   /** Also returns the replaced version. */
   previous: BOOLEAN,
@@ -79,7 +85,10 @@ export const DELETE_OPTIONS = {
 export type DeleteOptions = OptionsOf<typeof DELETE_OPTIONS>;
 
 export const IF_REVISION_OPTIONS = {
-  /** Deletes the key only if this is the revision of its last change. `undefined` is refused, so that the condition isn't lost. */
+  /**
+   * Deletes the key only if this is the revision of its last change. `undefined` is refused, so that the
+   * condition isn't lost.
+   */
   revision: EXPECTED_REVISION,
 };
 
@@ -139,7 +148,10 @@ export function deleteRangeRequest(range: Bytes | KeyRange, options: DeleteOptio
   return { ...toKeyFields(toExplicitRange(range, "delete")), prevKv: options.previous ?? false };
 }
 
-/** Converts a range to the key fields of a request. To etcd a present but empty `range_end` means "no upper bound", so a single key must omit the field. */
+/**
+ * Converts a range to the key fields of a request. To etcd a present but empty `range_end` means "no upper
+ * bound", so a single key must omit the field.
+ */
 export function toKeyFields(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   const { start, end } = toKeyRange(range);
   return end === undefined ? { key: start } : { key: start, rangeEnd: end };

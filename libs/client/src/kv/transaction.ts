@@ -23,8 +23,8 @@ import type { WrittenKeys } from "../calls/write-order";
 export type CompareOperator = "=" | "!=" | "<" | ">";
 
 /**
- * A condition on the state before the transaction. For a key that doesn't exist, the version, the revisions and the lease are
- * 0, and every comparison of the value fails.
+ * A condition on the state before the transaction. For a key that doesn't exist, the version, the revisions
+ * and the lease are 0, and every comparison of the value fails.
  */
 export interface Condition {
   readonly message: etcdserverpb.Compare.$Properties;
@@ -57,7 +57,8 @@ const OPERATORS = {
 } satisfies Record<CompareOperator, number>;
 
 /**
- * Makes conditions: `compare.modRevision("key", "=", 7)`. With a range, every key in it must meet the condition.
+ * Makes conditions: `compare.modRevision("key", "=", 7)`. With a range, every key in it must meet the
+ * condition.
  *
  * @throws {QuorateError} INVALID_ARGUMENT: the operator or the expected value is missing or wrong.
  */
@@ -124,8 +125,8 @@ export const operation = {
 } as const;
 
 /**
- * Builds a transaction. If all conditions are met, the "then" operations run, otherwise the "else" operations. They take effect
- * together at one revision, or not at all.
+ * Builds a transaction. If all conditions are met, the "then" operations run, otherwise the "else"
+ * operations. They take effect together at one revision, or not at all.
  *
  * `commit` runs it: `client.txn().if(compare.missing("k")).then(operation.put("k", "v")).commit()`.
  */
@@ -183,7 +184,8 @@ export function transactionRequest(plan: TransactionPlan): etcdserverpb.TxnReque
 }
 
 /**
- * Rejects conditions and operations that encoding would silently drop, such as a condition that is only `true`.
+ * Rejects conditions and operations that encoding would silently drop, such as a condition that is only
+ * `true`.
  *
  * @throws {QuorateError} INVALID_ARGUMENT
  */

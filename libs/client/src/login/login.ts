@@ -16,23 +16,37 @@ import {
 import { isRefusal } from "../calls/refusals";
 import { describeValue } from "../values/bytes";
 
-/** A user name and password for the cluster, or a token that `authenticate` has returned or that you have signed yourself. */
+/**
+ * A user name and password for the cluster, or a token that `authenticate` has returned or that you have
+ * signed yourself.
+ */
 export type Credentials =
   | {
       readonly user: string;
       readonly password: string;
-      /** Allows a login while there is no leader. Such a login is valid only for `status` and `inspection.overview`. */
+      /**
+       * Allows a login while there is no leader. Such a login is valid only for `status` and
+       * `inspection.overview`.
+       */
       readonly healthIsEnough?: boolean | undefined;
     }
   | { readonly token: string };
 
-/** The credentials, or a function that is called at each login, so that they can be replaced while the client runs. */
+/**
+ * The credentials, or a function that is called at each login, so that they can be replaced while the client
+ * runs.
+ */
 export type CredentialsSource = Credentials | (() => Credentials | Promise<Credentials>);
 
 /** A valid token: printable ASCII, because it is sent in a header line. */
 const TOKEN_PATTERN = /^[ -~]+$/;
 
-/** How many times in a row a request may renew its token. An operator often makes several changes in a row that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role does. So a new token can become invalid before its first use, and that must not end a watch or a worker. */
+/**
+ * How many times in a row a request may renew its token. An operator often makes several changes in a row
+ * that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every
+ * change of a user or role does. So a new token can become invalid before its first use, and that must not
+ * end a watch or a worker.
+ */
 const RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
@@ -40,7 +54,10 @@ function hasToken(credentials: Credentials): credentials is { readonly token: st
   return typeof token === "string" && TOKEN_PATTERN.test(token);
 }
 
-/** Returns the user name in a token. A simple token has four parts, and begins with its user. A JWT has three, and its user is a claim in the second. */
+/**
+ * Returns the user name in a token. A simple token has four parts, and begins with its user. A JWT has three,
+ * and its user is a claim in the second.
+ */
 function userOfToken(token: string): string | undefined {
   const parts = token.split(".").map((part) => Buffer.from(part, "base64url").toString());
   if (parts.length === 4) return parts[0];
@@ -80,7 +97,10 @@ export interface LoginOptions {
   readonly timeoutMs: number;
 }
 
-/** Logs in when the first request needs it, and again when a token is refused. Requests that wait at the same time share a login. */
+/**
+ * Logs in when the first request needs it, and again when a token is refused. Requests that wait at the same
+ * time share a login.
+ */
 export class Login implements RequestLogin {
   #session = ANONYMOUS_SESSION;
   #isReady = false;

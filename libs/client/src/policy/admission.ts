@@ -1,15 +1,22 @@
 /**
  * Admission control: limits how many transactions run at once.
  *
- * A transaction reads and then commits. If all started at once under overload, the cluster would spend its time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones have ended.
+ * A transaction reads and then commits. If all started at once under overload, the cluster would spend its
+ * time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones
+ * have ended.
  *
- * The function of a transaction may take any time, and may wait for another transaction. So permits are reclaimed while their holders leave the concurrency limiters (`Lane`) idle. That doesn't apply to the adds of a queue: they wait only for the cluster, and many share one call.
+ * The function of a transaction may take any time, and may wait for another transaction. So permits are
+ * reclaimed while their holders leave the concurrency limiters (`Lane`) idle. That doesn't apply to the adds
+ * of a queue: they wait only for the cluster, and many share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
-/** An internal option that passes `transact` an admission permit that its caller has already acquired. It is a symbol, so that applications can't set it. */
+/**
+ * An internal option that passes `transact` an admission permit that its caller has already acquired. It is a
+ * symbol, so that applications can't set it.
+ */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
@@ -48,9 +55,11 @@ export class Admission {
   ) {}
 
   /**
-   * Acquires a permit, synchronously if one is free. Dispose of it when the transaction ends, or waits for something other than the cluster.
+   * Acquires a permit, synchronously if one is free. Dispose of it when the transaction ends, or waits for
+   * something other than the cluster.
    *
-   * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too many wait.
+   * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too
+   *   many wait.
    */
   enter({ timeoutMs, signal, keepsPlace = false }: AdmissionRequest): Disposable | Promise<Disposable> {
     if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPlace);
@@ -85,7 +94,10 @@ export class Admission {
     });
   }
 
-  /** Removes the limit, because the client is being closed. The admitted transactions learn that from their first call. */
+  /**
+   * Removes the limit, because the client is being closed. The admitted transactions learn that from their
+   * first call.
+   */
   open(): void {
     this.#isUnlimited = true;
     for (const waiter of this.#waiters) waiter.admit();
@@ -95,7 +107,10 @@ export class Admission {
     return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /** Returns whether a permit is free, and reclaims the oldest one if it is idle. A transaction has about two calls in flight, so the limit is half that of the calls. */
+  /**
+   * Returns whether a permit is free, and reclaims the oldest one if it is idle. A transaction has about two
+   * calls in flight, so the limit is half that of the calls.
+   */
   #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
     const limit = Math.min(reads.limit, writes.limit) / 2;
@@ -121,7 +136,10 @@ export class Admission {
     return permit;
   }
 
-  /** Admits waiting transactions while permits are free. Those with too little time left fail at once, as in `Lane`: otherwise none would succeed under lasting overload. */
+  /**
+   * Admits waiting transactions while permits are free. Those with too little time left fail at once, as in
+   * `Lane`: otherwise none would succeed under lasting overload.
+   */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);

@@ -1,9 +1,14 @@
 /**
  * Decides to which broker the client is connected.
  *
- * A broker that responds to pings may still be useless: its member is partitioned from the quorum. And an unresponsive broker may only be paused, so that a reconnect would turn calls that are about to succeed into unknown outcomes. One connection can't tell these cases apart. So the client never drops a connection on suspicion. It opens others beside it, and moves only to one that proves to be better.
+ * A broker that responds to pings may still be useless: its member is partitioned from the quorum. And an
+ * unresponsive broker may only be paused, so that a reconnect would turn calls that are about to succeed into
+ * unknown outcomes. One connection can't tell these cases apart. So the client never drops a connection on
+ * suspicion. It opens others beside it, and moves only to one that proves to be better.
  *
- * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent only while calls go without a response, and one at a time on each connection. So their number doesn't depend on the load.
+ * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent
+ * only while calls go without a response, and one at a time on each connection. So their number doesn't
+ * depend on the load.
  */
 import { backOffMs, type Clock, type Timer } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
@@ -12,7 +17,9 @@ import { MovingTransport } from "./moving-transport";
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
 export interface BrokerConnection {
   readonly transport: Transport;
-  /** Sends health checks to a responsive gateway. A gateway that hangs would make a healthy broker look bad. */
+  /**
+   * Sends health checks to a responsive gateway. A gateway that hangs would make a healthy broker look bad.
+   */
   readonly checks: Pick<Transport, "request">;
   /** Whether a token may be sent there. */
   readonly isPrivate: () => boolean;
@@ -24,19 +31,26 @@ export interface Brokers<Connection extends BrokerConnection> {
   /**
    * Rejects if no suitable broker answers there.
    *
-   * @param isOtherWanted True if the current broker is of no use, so that the address must lead to another. A second connection to the same broker helps only if the first one is dead.
+   * @param isOtherWanted True if the current broker is of no use, so that the address must lead to another. A
+   *   second connection to the same broker helps only if the first one is dead.
    */
   readonly dial: (address: string, isOtherWanted: boolean) => Promise<Connection>;
 }
 
-/** Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`, it fails at once at a member that knows of no leader. */
+/**
+ * Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`,
+ * it fails at once at a member that knows of no leader.
+ */
 export type HealthCheck = (
   connection: BrokerConnection,
   options: { readonly timeoutMs: number; readonly waitsForLeader: boolean },
   done: (isServing: boolean) => void,
 ) => void;
 
-/** The health check, and the callbacks for when a leader is reachable again and when the client has moved to another broker. */
+/**
+ * The health check, and the callbacks for when a leader is reachable again and when the client has moved to
+ * another broker.
+ */
 export interface Health {
   readonly check: HealthCheck;
   readonly served: () => void;
@@ -49,11 +63,17 @@ interface Candidate<Connection> {
   readonly since: number;
 }
 
-/** The state of a search for a better broker. It lasts from the first suspicion until the client is served again, or no call waits any more. */
+/**
+ * The state of a search for a better broker. It lasts from the first suspicion until the client is served
+ * again, or no call waits any more.
+ */
 interface Search<Connection> {
   /** When a call last needed the search. */
   lastNeededAt: number;
-  /** When the present broker has answered a ping. Before that, a health check may only be stuck behind large messages. */
+  /**
+   * When the present broker has answered a ping. Before that, a health check may only be stuck behind large
+   * messages.
+   */
   pongAt?: number;
   isPinging: boolean;
   isUnresponsive: boolean;
@@ -72,12 +92,21 @@ const SEARCH_AFTER_MS = 1000;
 const HEALTH_CHECK_TIMEOUT_MS = 1500;
 /** One more broker is dialled in each tick. */
 const TICK_MS = 250;
-/** The head start of the current broker over a candidate. After an outage all brokers respond at about the same time, and the clients must not all move to the fastest. */
+/**
+ * The head start of the current broker over a candidate. After an outage all brokers respond at about the
+ * same time, and the clients must not all move to the fastest.
+ */
 const MOVE_DELAY_MS = 100;
-/** How long a candidate connection is kept before it is dialled again, because its address may lead to a better broker. */
+/**
+ * How long a candidate connection is kept before it is dialled again, because its address may lead to a
+ * better broker.
+ */
 const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
-/** A search ends when no call has needed it for this long. That is longer than a gateway works on a call, so a call that still waits has renewed the search by then. */
+/**
+ * A search ends when no call has needed it for this long. That is longer than a gateway works on a call, so a
+ * call that still waits has renewed the search by then.
+ */
 const SEARCH_IDLE_MS = 10_000;
 /** After a move, the former broker has this time to prove that its writes can still be answered. */
 const DRAIN_MS = 2000;
@@ -227,7 +256,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     );
   }
 
-  /** Moves to a candidate if it is better than the current broker. Any broker is better than an unresponsive one, because serializable reads and diagnostics need no leader. */
+  /**
+   * Moves to a candidate if it is better than the current broker. Any broker is better than an unresponsive
+   * one, because serializable reads and diagnostics need no leader.
+   */
   #evaluateCandidate(search: Search<Connection>, address: string, connection: Connection): void {
     const moveIf = (isBetter: () => boolean): void =>
       this.#setSearchTimer(search, MOVE_DELAY_MS, () => {
@@ -254,7 +286,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const oldConnection = this.transport.moveTo(this.#current.transport);
     this.health?.moved();
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
-    // If the former broker reaches a leader after all, its writes keep their connection until their own deadlines.
+    // If the former broker reaches a leader after all, its writes keep their connection until their own
+    // deadlines.
     this.health.check(former, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
       if (!isServing) oldConnection.giveUp();
     });

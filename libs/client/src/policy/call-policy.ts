@@ -18,15 +18,24 @@ import type { BrokerChoice, HealthCheck } from "./broker-choice";
 import { Lane, type AttemptEnd, type LaneCall } from "./lane";
 import { RequestThrottle } from "./request-throttle";
 
-/** What a call waits for in the cluster. "itself" means that the call is slow on its own, such as a large range. */
+/**
+ * What a call waits for in the cluster. "itself" means that the call is slow on its own, such as a large
+ * range.
+ */
 export type WaitsFor = "one member" | "read index" | "log" | "itself";
 
-/** Separate throttles for opening streams and for heartbeats, so that a flood of new watches doesn't delay the heartbeats of working ones. */
+/**
+ * Separate throttles for opening streams and for heartbeats, so that a flood of new watches doesn't delay the
+ * heartbeats of working ones.
+ */
 export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrottle>>;
 
 /** How the policy treats a call. */
 export interface CallKind {
-  /** Selects the concurrency limiter. Default: none, so the call never queues, like a lease renewal or an operator's request. */
+  /**
+   * Selects the concurrency limiter. Default: none, so the call never queues, like a lease renewal or an
+   * operator's request.
+   */
   readonly waitsFor?: WaitsFor | undefined;
   readonly needsLeader?: boolean | undefined;
 }
@@ -39,7 +48,10 @@ export interface CallPolicyOptions {
   readonly pendingCallsMax: number;
 }
 
-/** The longest that a heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s without one. */
+/**
+ * The longest that a heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s
+ * without one.
+ */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
 export function newWatchThrottles(clock: Clock): WatchThrottles {
@@ -49,7 +61,10 @@ export function newWatchThrottles(clock: Clock): WatchThrottles {
 export class CallPolicy {
   readonly admission: Admission;
   readonly watchThrottles: WatchThrottles;
-  /** One concurrency limiter per kind of call, so that reads continue while writes stall, and serializable reads continue without a quorum. */
+  /**
+   * One concurrency limiter per kind of call, so that reads continue while writes stall, and serializable
+   * reads continue without a quorum.
+   */
   readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
   /** @param choice `undefined`: the client can't choose its broker, or is meant to stay there. */
@@ -75,7 +90,10 @@ export class CallPolicy {
     return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#limiters[waitsFor];
   }
 
-  /** Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can still go to another broker. */
+  /**
+   * Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can
+   * still go to another broker.
+   */
   waitsForLeaderInClient({ waitsFor }: CallKind): boolean {
     return waitsFor === "log" && this.choice !== undefined;
   }

@@ -1,9 +1,15 @@
 /**
  * An adaptive concurrency limiter for one kind of call.
  *
- * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a timeout is definite and costs the cluster nothing. The limit falls while responses are slow, and rises while they are fast.
+ * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out
+ * there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a timeout is
+ * definite and costs the cluster nothing. The limit falls while responses are slow, and rises while they are
+ * fast.
  *
- * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later one has received its response. Without such evidence only one call a second is abandoned or sent beyond the limit, as a probe whose response is the evidence for the others. So a cluster that stalls gets hardly any more requests.
+ * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later one has received
+ * its response. Without such evidence only one call a second is abandoned or sent beyond the limit, as a
+ * probe whose response is the evidence for the others. So a cluster that stalls gets hardly any more
+ * requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
 import { LOST_AFTER_MS_MIN } from "./retries";
@@ -25,7 +31,11 @@ export interface LaneEntry {
   readonly send: () => void;
 }
 
-/** How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load. "aborted": by its signal, which may stand for a deadline. "stale": the gateway knows another leader than the client. */
+/**
+ * How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load.
+ * "aborted": by its signal, which may stand for a deadline. "stale": the gateway knows another leader than
+ * the client.
+ */
 export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface InFlightCall {
@@ -38,9 +48,15 @@ interface InFlightCall {
 const CALLS_MAX = 2048;
 const CALLS_MIN = 128;
 const BYTES_MAX = 16 * 1024 * 1024;
-/** A response counts as slow above this time, if it also takes more than twice the best latency. More than a third of the call's timeout is slow in any case. */
+/**
+ * A response counts as slow above this time, if it also takes more than twice the best latency. More than a
+ * third of the call's timeout is slow in any case.
+ */
 const SLOW_MS = 500;
-/** The upper bound of the best latency. No network link is slower, so a longer time comes from the load of other clients. */
+/**
+ * The upper bound of the best latency. No network link is slower, so a longer time comes from the load of
+ * other clients.
+ */
 const BEST_MS_MAX = 400;
 /** With at most this many calls in flight, this client causes no queueing in the cluster. */
 const LIGHT_LOAD_CALLS_MAX = 8;
@@ -57,7 +73,10 @@ const PRUNE_THRESHOLD = 1024;
 
 /** The adaptive concurrency limiter for one kind of call. Calls beyond the limit are queued. */
 export class Lane {
-  /** The library's internal steps and the application's calls have separate queues that alternate, so that a flood of one kind doesn't starve the other. */
+  /**
+   * The library's internal steps and the application's calls have separate queues that alternate, so that a
+   * flood of one kind doesn't starve the other.
+   */
   readonly #stepQueue = new Deque<LaneEntry>();
   readonly #applicationQueue = new Deque<LaneEntry>();
   /** The calls in flight, in the order in which they were sent. */
@@ -70,7 +89,9 @@ export class Lane {
   #lastSequence = 0;
   #lastSentAt = -Infinity;
   #highestRespondedSequence = 0;
-  /** Calls up to this number were sent before the limit fell. Their latency says nothing about the new limit. */
+  /**
+   * Calls up to this number were sent before the limit fell. Their latency says nothing about the new limit.
+   */
   #reducedAfter = 0;
   #lastAbandonedAt = -Infinity;
   #latencyMs: number | undefined;
@@ -102,7 +123,10 @@ export class Lane {
     return this.#waitingSteps.size + this.#stepsInFlight;
   }
 
-  /** Sends a call now, or queues it until the limit allows. Returns true if it was queued. The caller must call `ended` later. */
+  /**
+   * Sends a call now, or queues it until the limit allows. Returns true if it was queued. The caller must
+   * call `ended` later.
+   */
   add(entry: LaneEntry): boolean {
     if (this.#queuedCount === 0 && (this.#hasCapacity || this.#isProbeDue)) {
       this.#send(entry);
@@ -129,7 +153,10 @@ export class Lane {
     this.#sendWaiting();
   }
 
-  /** Says whether a step that has waited for `lostAfterMs` should be given up now, so that its operation tries again. */
+  /**
+   * Says whether a step that has waited for `lostAfterMs` should be given up now, so that its operation tries
+   * again.
+   */
   isLost(call: LaneCall, lostAfterMs: number): boolean {
     const flight = this.#inFlight.get(call);
     if (flight === undefined) return this.#isPaused || !this.#waitingSteps.has(call);
@@ -139,7 +166,8 @@ export class Lane {
     if (flight.sequence < this.#highestRespondedSequence) return true;
     if (now - this.#lastAbandonedAt < PROBE_INTERVAL_MS) return false;
     this.#lastAbandonedAt = now;
-    // Raise the latency estimate now. If the cluster is only slow, every call would be abandoned before its response could show that.
+    // Raise the latency estimate now. If the cluster is only slow, every call would be abandoned before its
+    // response could show that.
     this.#latencyMs = Math.max(this.latencyMs, (now - flight.sentAt) / 2);
     return true;
   }
@@ -156,7 +184,9 @@ export class Lane {
     this.#sendWaiting();
   }
 
-  /** Called after a move to another broker. The calls in flight at the old broker are no load on the new one. */
+  /**
+   * Called after a move to another broker. The calls in flight at the old broker are no load on the new one.
+   */
   restart(): void {
     for (const [call, flight] of this.#inFlight) this.#forget(call, flight);
     this.#isPaused = false;
@@ -210,7 +240,11 @@ export class Lane {
     this.#timer = undefined;
   }
 
-  /** Sends the next queued call, and returns whether there was one. Calls whose response would come too late are failed instead. Under lasting overload the oldest call is always about to time out, so without this rule none would succeed. */
+  /**
+   * Sends the next queued call, and returns whether there was one. Calls whose response would come too late
+   * are failed instead. Under lasting overload the oldest call is always about to time out, so without this
+   * rule none would succeed.
+   */
   #sendNext(): boolean {
     const [first, second] = this.#prefersStepNext
       ? [this.#stepQueue, this.#applicationQueue]
@@ -258,7 +292,8 @@ export class Lane {
     this.#timer ??= this.clock.setTimer(TICK_MS, () => {
       this.#timer = undefined;
       const now = this.clock.now();
-      // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways work.
+      // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways
+      // work.
       for (const [call, flight] of this.#inFlight) {
         if (flight.sequence > this.#highestRespondedSequence || now - flight.sentAt < LOST_AFTER_MS_MIN)
           break;

@@ -23,9 +23,11 @@ class TrackedConnection {
   constructor(readonly transport: Transport) {}
 
   /**
-   * Registers a request, and returns the function that ends it. Only its first call counts. Without a result, the callback isn't called.
+   * Registers a request, and returns the function that ends it. Only its first call counts. Without a result,
+   * the callback isn't called.
    *
-   * @returns The function that ends the request. Only its first call counts. Without a result, the callback isn't called.
+   * @returns The function that ends the request. Only its first call counts. Without a result, the callback
+   *   isn't called.
    */
   track(isWrite: boolean, callback: Pending["end"]): (result?: RequestResult) => void {
     const end = (result?: RequestResult): void => {
@@ -59,7 +61,11 @@ export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "give
 
 const DISCONNECTED: RequestResult = { kind: "no-answer", why: "disconnected" };
 
-/** A transport that can switch to another connection. To its users a switch looks like a reconnect, except that writes in flight may still get their responses. Subscriptions stay with their connection, so their owners subscribe again when the status is "connected". */
+/**
+ * A transport that can switch to another connection. To its users a switch looks like a reconnect, except
+ * that writes in flight may still get their responses. Subscriptions stay with their connection, so their
+ * owners subscribe again when the status is "connected".
+ */
 export class MovingTransport implements Transport {
   /** Counts the moves. */
   moves = 0;
@@ -87,7 +93,10 @@ export class MovingTransport implements Transport {
     return this.#current.inboxPrefix?.() ?? ANONYMOUS_INBOX;
   }
 
-  /** Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them there. */
+  /**
+   * Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them
+   * there.
+   */
   moveTo(next: Transport): LeftConnection {
     const old = this.#tracked;
     this.#statusSubscription.unsubscribe();

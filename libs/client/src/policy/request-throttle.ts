@@ -1,10 +1,16 @@
 import { Deque, type Clock, type Timer } from "@quorate/base";
 
 const IN_FLIGHT_MAX = 128;
-/** Pending requests lose their slots after this time. Otherwise a hanging server would block the requests to all other servers. */
+/**
+ * Pending requests lose their slots after this time. Otherwise a hanging server would block the requests to
+ * all other servers.
+ */
 const SLOT_TIMEOUT_MS = 50;
 
-/** Limits how many requests are in flight at once. If tens of thousands of watches sent theirs together, the responses would come after the timeout. Every watch would then retry, and none would ever be served. */
+/**
+ * Limits how many requests are in flight at once. If tens of thousands of watches sent theirs together, the
+ * responses would come after the timeout. Every watch would then retry, and none would ever be served.
+ */
 export class RequestThrottle {
   readonly #waiting = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
   readonly #slots = new Set<object>();

@@ -7,7 +7,10 @@ export function retryDelayMs(attempts: number): number {
   return backOffMs(BACK_OFF, attempts);
 }
 
-/** The internal option that says after how many milliseconds a step may count as lost. It is a symbol, so that applications can't set it. */
+/**
+ * The internal option that says after how many milliseconds a step may count as lost. It is a symbol, so that
+ * applications can't set it.
+ */
 export const LOST_AFTER_MS = Symbol("lostAfterMs");
 
 export interface StepOptions {
@@ -22,9 +25,12 @@ const LOST_AFTER_MS_MAX = 5000;
 const STEP_TIMEOUT_MS = 10_000;
 
 /**
- * Returns the options of a *step*: a call that the library makes within a larger operation, and retries if its response is lost. A step doesn't queue behind all of the application's calls. It fails before its timeout only if the concurrency limiter considers it lost, not merely slow.
+ * Returns the options of a *step*: a call that the library makes within a larger operation, and retries if
+ * its response is lost. A step doesn't queue behind all of the application's calls. It fails before its
+ * timeout only if the concurrency limiter considers it lost, not merely slow.
  *
- * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the response may be large and the link slow.
+ * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the response may be
+ *   large and the link slow.
  * @param timeoutMs The time that the operation has left.
  */
 export function stepOptions(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {

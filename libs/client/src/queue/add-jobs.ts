@@ -30,9 +30,16 @@ function describeInvalidId(id: unknown): string | undefined {
 }
 
 export const JOB_OPTIONS = {
-  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
+  /**
+   * The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same
+   * id adds nothing. So the call is safe to repeat. Default: a new id.
+   */
   id: JOB_ID,
-  /** Frees the `id` as soon as a worker has taken the job, for example to keep one waiting job per user. The next job with that id starts when this one is finished or dead. A repeated call may add the job again. Default: false. */
+  /**
+   * Frees the `id` as soon as a worker has taken the job, for example to keep one waiting job per user. The
+   * next job with that id starts when this one is finished or dead. A repeated call may add the job again.
+   * Default: false.
+   */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -46,7 +53,10 @@ export interface AddResult {
   readonly added: boolean;
 }
 
-/** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`, without `reuseId`. */
+/**
+ * `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller
+ * had chosen an `id`, without `reuseId`.
+ */
 export class UnknownAddError extends QuorateError {
   /** @internal */
   constructor(
@@ -94,7 +104,8 @@ export class JobAdder {
     const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload most calls never get an admission permit. So all expensive work comes after that wait, except reserving the job's position in the queue.
+    // Under overload most calls never get an admission permit. So all expensive work comes after that wait,
+    // except reserving the job's position in the queue.
     using ticket = this.#ids.ticket(size);
     // Validate before taking a permit: a schema is the application's code, which may itself wait for one.
     const value =
@@ -157,7 +168,10 @@ export class JobAdder {
     return { id: options.id ?? storedId, added };
   }
 
-  /** Returns the lease that remembers a chosen id, or `undefined` if the store is full. A full store grants no lease, but workers must continue. The id is then reserved only as long as its job exists. */
+  /**
+   * Returns the lease that remembers a chosen id, or `undefined` if the store is full. A full store grants no
+   * lease, but workers must continue. The id is then reserved only as long as its job exists.
+   */
   async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
     try {
       return await this.context.expiring.write({ ttlSeconds: idRetentionSeconds(options) }, ({ lease }) =>
@@ -206,9 +220,12 @@ export class JobAdder {
 }
 
 /**
- * Handles the failure of an add with a guessed id. Returns `undefined` if the add should be retried without a guess, and rethrows any failure that it would get too. A denial is retried, because only a guess needs permission to read the dead jobs.
+ * Handles the failure of an add with a guessed id. Returns `undefined` if the add should be retried without a
+ * guess, and rethrows any failure that it would get too. A denial is retried, because only a guess needs
+ * permission to read the dead jobs.
  *
- * @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to read the dead jobs.
+ * @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to
+ *   read the dead jobs.
  */
 function rethrowUnlessGuessFailed(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
@@ -222,7 +239,10 @@ function isRemembered({ id, reuseId }: JobOptions): boolean {
   return id !== undefined && reuseId !== true;
 }
 
-/** Returns how long a chosen id is remembered: an hour beyond the delay, so that a repeated `add` finds it even after a delayed job has run. Rounding to whole hours lets many ids share a lease. */
+/**
+ * Returns how long a chosen id is remembered: an hour beyond the delay, so that a repeated `add` finds it
+ * even after a delayed job has run. Rounding to whole hours lets many ids share a lease.
+ */
 function idRetentionSeconds({ delayMs = 0 }: JobOptions): number {
   return (
     ID_RETENTION_SECONDS +

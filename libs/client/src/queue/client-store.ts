@@ -6,7 +6,10 @@ import { commitPlan } from "../recipes/retrying-store";
 import type { QueueContext } from "./queue-context";
 import { toReadResult, rangeOperation } from "./queue-keys";
 
-/** Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a response is lost. */
+/**
+ * Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a
+ * response is lost.
+ */
 export function createQueueStore(
   { client, keys, keySpace }: QueueContext,
   { guard: relativeGuard, ...options }: WaitOptions & GuardOptions,

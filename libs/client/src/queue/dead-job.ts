@@ -2,7 +2,10 @@ import { parseCause, toPublicId } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
-/** A job that was given up: a dead letter. The fields below are missing if no cause was stored, for example by a worker that had reached its quota. */
+/**
+ * A job that was given up: a dead letter. The fields below are missing if no cause was stored, for example by
+ * a worker that had reached its quota.
+ */
 export class DeadJob extends StoredJob {
   /** Why its last attempt failed. */
   declare readonly reason?: string;
@@ -24,7 +27,10 @@ export class DeadJob extends StoredJob {
     Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });
   }
 
-  /** Several dead jobs may have the same chosen `id`. This id means only this job, in `get`, `retry` and `deleteDead`. */
+  /**
+   * Several dead jobs may have the same chosen `id`. This id means only this job, in `get`, `retry` and
+   * `deleteDead`.
+   */
   get uniqueId(): string {
     return this.#uniqueId;
   }

@@ -12,13 +12,17 @@ import type { DeadChange, DeadKeys, StoredJobs } from "./stored-jobs";
 export interface AllDeadOptions {
   /** The timeout of each request, in milliseconds. */
   readonly timeoutMs: number;
-  /** Stops the change. No further batch starts, and the call returns when the running ones have been counted. */
+  /**
+   * Stops the change. No further batch starts, and the call returns when the running ones have been counted.
+   */
   readonly signal?: AbortSignal;
   /** Called with the number of jobs that each batch has changed. */
   readonly onChanged: (jobs: number) => void;
 }
 
-/** The most jobs in one transaction. A job with a chosen id needs up to five writes, and as many conditions. */
+/**
+ * The most jobs in one transaction. A job with a chosen id needs up to five writes, and as many conditions.
+ */
 const BATCH_JOBS = Math.floor(WRITES_MAX / 5);
 const BATCH_BYTES = 256 * 1024;
 /** How long a request is retried while a rate limit rejects it. */
@@ -47,7 +51,10 @@ export async function* readDeadJobPages(
   }
 }
 
-/** Changes the jobs that are dead now, many in each transaction. A job that dies meanwhile stays, so that none is retried for ever. */
+/**
+ * Changes the jobs that are dead now, many in each transaction. A job that dies meanwhile stays, so that none
+ * is retried for ever.
+ */
 export async function changeAllDead(
   change: DeadChange,
   { timeoutMs, signal, onChanged }: AllDeadOptions,
@@ -68,7 +75,8 @@ export async function changeAllDead(
     } catch (error) {
       if (!hasHadNoEffect(error)) throw error;
     }
-    // One of the jobs has changed, or the batch was too large for the cluster. Fall back to one job at a time.
+    // One of the jobs has changed, or the batch was too large for the cluster. Fall back to one job at a
+    // time.
     for (const { id } of jobs)
       if (!isStopped() && (await retryWhileBusy(() => stored.jobs({ timeoutMs })[change](id)))) onChanged(1);
   };

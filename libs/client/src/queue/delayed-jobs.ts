@@ -22,7 +22,8 @@ export async function wakeDueJobs(
   const wake = (key: KeyValue): Promise<unknown> => {
     const { id } = keys.delayOf(key);
     const deleteDelay = operation.delete(key.key);
-    // Both keys were written together. If they differ, another worker was faster, or somebody has deleted a part of the job.
+    // Both keys were written together. If they differ, another worker was faster, or somebody has deleted a
+    // part of the job.
     const conditions = [keys.isTaken(id, key.modRevision)];
     const deleteIfStale = {
       conditions: [compare.modRevision(key.key, "=", key.modRevision)],

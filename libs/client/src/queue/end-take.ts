@@ -13,11 +13,14 @@ export interface EndTakeOptions {
   readonly mayKeep?: () => boolean;
 }
 
-/** The delay of a job that can't be given up, because the size limit of requests was lowered after its `add`. */
+/**
+ * The delay of a job that can't be given up, because the size limit of requests was lowered after its `add`.
+ */
 const TOO_LARGE_DELAY_MS = 3_600_000;
 
 /**
- * Ends a take (one worker's hold on a job) without finishing the job. It reads the job's keys, and moves the job to `ready`, `delayed` or `dead`.
+ * Ends a take (one worker's hold on a job) without finishing the job. It reads the job's keys, and moves the
+ * job to `ready`, `delayed` or `dead`.
  *
  * @returns False if a quota leaves no space to store the delay, and the caller keeps the job.
  */
@@ -39,7 +42,8 @@ export async function endTake(
       now: wallClock(),
       isQuotaFull,
     });
-    // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded attempt to move it there.
+    // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded
+    // attempt to move it there.
     const hasStaleCopy = hasPayloadCopy(jobKeys) && writes?.deadAfterAttempts === undefined;
     const then = [
       ...(writes?.then ?? []),

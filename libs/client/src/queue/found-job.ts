@@ -33,7 +33,9 @@ export class FoundJob extends StoredJob {
     Object.assign(this, fields);
   }
 
-  /** Several jobs may have the same chosen `id`. This id means only this job, in every call that takes an id. */
+  /**
+   * Several jobs may have the same chosen `id`. This id means only this job, in every call that takes an id.
+   */
   get uniqueId(): string {
     return this.#uniqueId;
   }

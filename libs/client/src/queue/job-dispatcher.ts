@@ -31,22 +31,30 @@ import { WorkerLease } from "./worker-lease";
 
 /** A read fetches this many more jobs than a round needs, so that a few more don't look like a backlog. */
 const SPARE_JOBS = 8;
-/** After losing a job to another worker, a worker requests offers for this many rounds, even if it knows the ready jobs. */
+/**
+ * After losing a job to another worker, a worker requests offers for this many rounds, even if it knows the
+ * ready jobs.
+ */
 const CONTENDED_ROUNDS = 16;
 /** The pause while all ready jobs are offered to others. */
 const ALL_OFFERED_PAUSE_MS = 20;
 /**
- * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
- * wait must end, because a handler may need the result of another job.
+ * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of
+ * the first has run so long. The wait must end, because a handler may need the result of another job.
  */
 const SUSPECT_ISOLATION_MS = 60_000;
-/** The grace period after an outage, in which other workers can give their attempts back before their jobs count as abandoned. */
+/**
+ * The grace period after an outage, in which other workers can give their attempts back before their jobs
+ * count as abandoned.
+ */
 const OUTAGE_GRACE_MS = 5000;
 
 /** The delays of a job whose predecessor with the same id has not ended yet. */
 const SUCCESSOR_BACK_OFF = { firstMs: 100, maxMs: 10_000 };
 
-/** The kind of call that waits for a job. "work" waits like "take", and also reports when its handler is done. */
+/**
+ * The kind of call that waits for a job. "work" waits like "take", and also reports when its handler is done.
+ */
 export type TakeKind = "take" | "tryTake" | "work";
 
 interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
@@ -55,9 +63,11 @@ interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
 }
 
 /**
- * Dispatches jobs to the calls of one queue object that wait for one. They share reads, a watch and a lease, and are served in order.
+ * Dispatches jobs to the calls of one queue object that wait for one. They share reads, a watch and a lease,
+ * and are served in order.
  *
- * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or watched the ready jobs skips that request, as long as no other worker competes with it.
+ * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or
+ * watched the ready jobs skips that request, as long as no other worker competes with it.
  */
 export class JobDispatcher {
   readonly #requests = new Set<TakeRequest>();
@@ -103,7 +113,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Requeues a job whose predecessor with the same id still exists, because the two must neither run at once nor overtake each other. Returns false if the job may start.
+   * Requeues a job whose predecessor with the same id still exists, because the two must neither run at once
+   * nor overtake each other. Returns false if the job may start.
    *
    * @returns False if the job may begin.
    */
@@ -129,7 +140,8 @@ export class JobDispatcher {
       if (this.#requests.size === 0) this.#watch.close();
       throw cancelledError(signal);
     }
-    // Watch events lag a little. A caller must see the jobs that were ready before its call, so force a read. The loops of `work` need no such guarantee.
+    // Watch events lag a little. A caller must see the jobs that were ready before its call, so force a read.
+    // The loops of `work` need no such guarantee.
     if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#watch.invalidate();
     const mayWait = kind !== "tryTake";
     const request = { ...Promise.withResolvers<Job | undefined>(), kind, mayWait };
@@ -236,14 +248,21 @@ export class JobDispatcher {
       .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
   }
 
-  /** Tells the callers of `tryTake` that there is no job. @returns Whether callers are left, and all of them may wait. */
+  /**
+   * Tells the callers of `tryTake` that there is no job.
+   *
+   * @returns Whether callers are left, and all of them may wait.
+   */
   #resolveTryTakes(requests: readonly TakeRequest[]): boolean {
     for (const request of requests)
       if (!request.mayWait && this.#requests.delete(request)) request.resolve(undefined);
     return this.#requests.size > 0 && this.#requests.values().every(({ mayWait }) => mayWait);
   }
 
-  /** Waits until the queue is resumed. Jobs that are added meanwhile cost this worker nothing, because it watches only the pause key. */
+  /**
+   * Waits until the queue is resumed. Jobs that are added meanwhile cost this worker nothing, because it
+   * watches only the pause key.
+   */
   async #waitWhilePaused(
     pausedAt: number,
     requests: readonly TakeRequest[],
@@ -272,7 +291,10 @@ export class JobDispatcher {
     return delay(this.context.clock, ALL_OFFERED_PAUSE_MS, signal);
   }
 
-  /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
+  /**
+   * Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time
+   * has come.
+   */
   async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs | { readonly pausedAt: number }> {
     const { clock, keys, wallClock } = this.context;
     let response = await this.#read(limit, signal);
@@ -307,7 +329,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Puts the jobs that the starvation guard prefers in front of `ready`. Returns `undefined` if the oldest jobs are next.
+   * Puts the jobs that the starvation guard prefers in front of `ready`. Returns `undefined` if the oldest
+   * jobs are next.
    *
    * @returns `undefined` if it is the turn of the oldest ones.
    */
@@ -329,7 +352,10 @@ export class JobDispatcher {
     return undefined;
   }
 
-  /** Reads the state of the queue. While it finds only crash suspects it reads more, so that they hide no other job. */
+  /**
+   * Reads the state of the queue. While it finds only crash suspects it reads more, so that they hide no
+   * other job.
+   */
   async #read(limit: number, signal: AbortSignal): Promise<TransactionResult> {
     const { client, clock, keys, ttlSeconds } = this.context;
     const delayed = operation.range(keys.delays, { limit: DELAYED_PAGE_JOBS });
@@ -356,7 +382,11 @@ export class JobDispatcher {
     }
   }
 
-  /** Returns whether abandoned jobs should be requeued now. An outage that this worker has seen has probably cost the other workers their leases too, so they get a grace period, and their jobs don't become crash suspects. */
+  /**
+   * Returns whether abandoned jobs should be requeued now. An outage that this worker has seen has probably
+   * cost the other workers their leases too, so they get a grace period, and their jobs don't become crash
+   * suspects.
+   */
   #shouldRequeueAbandoned(abandoned: number): boolean {
     const now = this.context.clock.now();
     if (now - this.#outageAt < OUTAGE_GRACE_MS) this.#graceUntil ??= now + OUTAGE_GRACE_MS;
@@ -366,8 +396,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Returns the jobs that may be taken. If two suspects ran side by side, one could use up all attempts of the other. Callers of `take` may
-   * hold jobs while they wait for more, so only `work` keeps suspects apart.
+   * Returns the jobs that may be taken. If two suspects ran side by side, one could use up all attempts of
+   * the other. Callers of `take` may hold jobs while they wait for more, so only `work` keeps suspects apart.
    */
   #filterTakeable(ready: readonly ReadyJob[], hasSuspect: boolean): ReadyJob[] {
     const hasDirectTake = this.#hasDirectTake;

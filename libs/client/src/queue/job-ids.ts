@@ -1,9 +1,13 @@
 /**
- * Generates the ids of new jobs, which define the order of the queue: `REVISION-PRODUCER-COUNT`, where the store's revision was read just before. A job that is added after another has a higher revision. So producers need no clock, and no counter on which they would conflict.
+ * Generates the ids of new jobs, which define the order of the queue: `REVISION-PRODUCER-COUNT`, where the
+ * store's revision was read just before. A job that is added after another has a higher revision. So
+ * producers need no clock, and no counter on which they would conflict.
  *
- * An `add` with no concurrent ones skips that read. It guesses with an earlier revision, on the condition that no job of the queue has a higher id.
+ * An `add` with no concurrent ones skips that read. It guesses with an earlier revision, on the condition
+ * that no job of the queue has a higher id.
  *
- * The last digit encodes the size of the payload, so that workers know what a take will cost. Unlike a value or a key of its own, the id survives whatever workers in other languages do with the job.
+ * The last digit encodes the size of the payload, so that workers know what a take will cost. Unlike a value
+ * or a key of its own, the id survives whatever workers in other languages do with the job.
  */
 import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { compare, type Condition } from "../kv/transaction";
@@ -24,7 +28,10 @@ const READS_BEFORE_GUESS_MAX = 64;
 export interface JobTicket extends Disposable {
   /** Returns an id based on a cached revision, or `undefined` if this call must not guess. */
   guessedId(): string | undefined;
-  /** Returns an id based on a freshly read revision. After `guessedId`, the call also records that the guess failed. */
+  /**
+   * Returns an id based on a freshly read revision. After `guessedId`, the call also records that the guess
+   * failed.
+   */
   id(): Promise<string>;
 }
 
@@ -35,7 +42,10 @@ export class JobIdGenerator {
   #producer: string | undefined;
   #count = 0;
   #openTickets = 0;
-  /** The call that may guess. If its guess fails, it uses the first read after its start, and so stays ahead of later calls. */
+  /**
+   * The call that may guess. If its guess fails, it uses the first read after its start, and so stays ahead
+   * of later calls.
+   */
   #guessingCall: { read?: Promise<number> } | undefined;
   #readsUntilNextGuess = 0;
   #readsAfterMiss = 1;
@@ -77,7 +87,10 @@ export class JobIdGenerator {
     };
   }
 
-  /** Returns the conditions under which a guessed id is valid. Call it each time the commit is sent: if the store was restored meanwhile, the guessed revision may lie in its future. */
+  /**
+   * Returns the conditions under which a guessed id is valid. Call it each time the commit is sent: if the
+   * store was restored meanwhile, the guessed revision may lie in its future.
+   */
   conditionsOfGuess(id: string): Condition[] {
     const { keys, markers } = this.context;
     const isRevisionInPast = Number(id.slice(0, REVISION_DIGITS)) <= (markers.recentRevision ?? 0);

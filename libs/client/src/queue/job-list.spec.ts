@@ -51,7 +51,8 @@ describe("the list of a queue's jobs", () => {
     }
   });
 
-  // Goal: the pages of a state hold exactly its jobs, in order. Method: jobs in random states, and pages of several sizes.
+  // Goal: the pages of a state hold exactly its jobs, in order. Method: jobs in random states, and pages of
+  // several sizes.
   it.each([
     [1, ["ready", "abandoned", "delayed", "running", "dead"]],
     [2, ["abandoned", "abandoned", "abandoned", "ready"]],

@@ -1,4 +1,8 @@
-// The trace context of an `add` stays with its job, without a key of its own: workers in other languages would leave such a key behind, and it would count against quotas and the size of transactions. So the context is the value of the job's key in `ready` or `delayed`, and a worker that ends a take writes it back. If that value must mark the job as a crash suspect, or the job is dead, the context goes into `excused` or `causes`.
+// The trace context of an `add` stays with its job, without a key of its own: workers in other languages
+// would leave such a key behind, and it would count against quotas and the size of transactions. So the
+// context is the value of the job's key in `ready` or `delayed`, and a worker that ends a take writes it
+// back. If that value must mark the job as a crash suspect, or the job is dead, the context goes into
+// `excused` or `causes`.
 import { TRACEPARENT } from "../calls/traces";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";
@@ -11,7 +15,10 @@ export function asTraceparent(value: unknown): string | undefined {
   return typeof value === "string" && TRACEPARENT.test(value) ? value : undefined;
 }
 
-/** Reads the job's key in `ready` as it was before a take deleted it. Returns `undefined` on any failure, such as a compaction, because the job must continue without it. */
+/**
+ * Reads the job's key in `ready` as it was before a take deleted it. Returns `undefined` on any failure, such
+ * as a compaction, because the job must continue without it.
+ */
 export function readReadyKeyBeforeTake(
   { id, revision }: Take,
   keys: QueueKeys,

@@ -66,7 +66,10 @@ export class StoredJob {
 
 inspectWithGetters(StoredJob.prototype);
 
-/** Maps each transaction of `finish` to its job's key in `jobs`. That transaction may add the next job with the same id. */
+/**
+ * Maps each transaction of `finish` to its job's key in `jobs`. That transaction may add the next job with
+ * the same id.
+ */
 export const JOB_KEY_BY_FINISH_TX = new WeakMap<Transaction, string>();
 
 const NO_RESULT = (): undefined => undefined;
@@ -84,19 +87,26 @@ export interface TakenKeys {
 /**
  * A job that this worker has taken, until it is finished, given back or lost. Disposing of it gives it back.
  *
- * It is finished once, but it may be worked on more than once. So its result belongs into the transaction of `finish`. Give
- * other systems `id`, so that they can refuse a repetition, or `fencingToken`, so that they can refuse an earlier attempt.
+ * It is finished once, but it may be worked on more than once. So its result belongs into the transaction of
+ * `finish`. Give other systems `id`, so that they can refuse a repetition, or `fencingToken`, so that they
+ * can refuse an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
   /** 1, plus the earlier attempts that have failed. A stop, an outage and `release` use up no attempt. */
   readonly attempt: number;
-  /** The revision at which the job was taken. No other take has the same, and every later attempt has a higher one. */
+  /**
+   * The revision at which the job was taken. No other take has the same, and every later attempt has a higher
+   * one.
+   */
   readonly fencingToken: number;
   /** The W3C trace context of a sampled `add`. `work` continues it; after `take`, use `inTraceOf`. */
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
-  /** True if the key in `names` pointed to this job when it was taken. A job that is added with the same id takes that key over. */
+  /**
+   * True if the key in `names` pointed to this job when it was taken. A job that is added with the same id
+   * takes that key over.
+   */
   readonly #ownedNameKey: boolean;
   readonly #excused: Excused;
   /** The trace context of the `add`, also if it is not sampled. */
@@ -112,7 +122,10 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #lost = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /** True once `finish` was called. A handler may catch its failure, and `work` must then not finish the job without its result. */
+  /**
+   * True once `finish` was called. A handler may catch its failure, and `work` must then not finish the job
+   * without its result.
+   */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
   #outageError: QuorateError | undefined;
@@ -124,9 +137,15 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** See {@link workUntil}. */
   #stopSignal: AbortSignal | undefined;
   #waitsForSpace = false;
-  /** What `finish` is waiting for: its transaction while the caller's function runs, otherwise "cluster". `undefined` outside `finish`. */
+  /**
+   * What `finish` is waiting for: its transaction while the caller's function runs, otherwise "cluster".
+   * `undefined` outside `finish`.
+   */
   #finishWaitsFor: Transaction | "cluster" | undefined;
-  /** The last call of `finish`, `fail` or the like. These calls run one after the other, so that none mistakes the effect of another for the loss of the job. */
+  /**
+   * The last call of `finish`, `fail` or the like. These calls run one after the other, so that none mistakes
+   * the effect of another for the loss of the job.
+   */
   #lastOperation: Promise<unknown> = Promise.resolve();
 
   /** @internal */
@@ -148,7 +167,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (lease.over.aborted) this.#leaseEnded();
   }
 
-  /** Aborted with a {@link ClaimLostError} when the job is lost or its time is over, so that another worker gets it. Stop the work then. */
+  /**
+   * Aborted with a {@link ClaimLostError} when the job is lost or its time is over, so that another worker
+   * gets it. Stop the work then.
+   */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
@@ -158,15 +180,19 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#state === "held" && this.#lease.isAlive && !this.lost.aborted;
   }
 
-  /** A condition that is true as long as the job is held, for writes before it is finished: `client.put(key, value, { guard: job.guard })`. */
+  /**
+   * A condition that is true as long as the job is held, for writes before it is finished:
+   * `client.put(key, value, { guard: job.guard })`.
+   */
   get guard(): Condition {
     const { keys, keySpace } = this.#context;
     return bindGuardToNamespace(keySpace, keys.isTaken(this.#storedId, this.fencingToken));
   }
 
   /**
-   * Deletes the job, in one transaction with what `run` reads and writes: `job.finish((tx) => tx.put("done/7", result))`.
-   * `run` is called as by `QuorateClient.transact`. If it throws, the job is still held.
+   * Deletes the job, in one transaction with what `run` reads and writes:
+   * `job.finish((tx) => tx.put("done/7", result))`. `run` is called as by `QuorateClient.transact`. If it
+   * throws, the job is still held.
    *
    * @throws {ClaimLostError} The job was lost. This call wrote nothing.
    * @throws {QuorateError} As for `transact`. FAILED_PRECONDITION: the job was finished or given back before.
@@ -181,16 +207,19 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (options !== undefined) TRANSACT.check(options);
     const { client, keys, commits } = this.#context;
     const takenKey = keys.of("taken", this.#storedId);
-    // Only a rejected commit waits for space. An error of `run` goes to the caller, even if its cause is a full store.
+    // Only a rejected commit waits for space. An error of `run` goes to the caller, even if its cause is a
+    // full store.
     let isCommitting = true;
     const name = keys.nameOf(this.#storedId);
     const metadataKeys = [keys.of("excused", this.#storedId), name ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // Skip reading the key in `names` only without `attemptsMax`, because a wrong assumption costs an attempt of the transaction.
+    // Skip reading the key in `names` only without `attemptsMax`, because a wrong assumption costs an attempt
+    // of the transaction.
     let isNameAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
     let deletesMetadata = true;
     let isRunning = false;
-    // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no read.
+    // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no
+    // read.
     let isTakenAssumed = run === NO_RESULT && options === undefined;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#assertHeld();
@@ -242,7 +271,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     });
   }
 
-  /** Ends this attempt as a failure. The job waits again at its old position, or is dead if this was its last attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the job isn't held any more. */
+  /**
+   * Ends this attempt as a failure. The job waits again at its old position, or is dead if this was its last
+   * attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the
+   * job isn't held any more.
+   */
   giveBack(): Promise<void>;
   async giveBack(extra?: unknown): Promise<void> {
     checkGiveBackOptions(extra);
@@ -251,10 +284,12 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * Lets the job wait again at its old position, and uses up no attempt. Does nothing if the job isn't held any more.
+   * Lets the job wait again at its old position, and uses up no attempt. Does nothing if the job isn't held
+   * any more.
    *
    * @param options.delayMs Milliseconds before which no worker takes the job. Default: 0.
-   * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota leaves no space to store the delay. The job is still held.
+   * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota leaves no space to store the delay. The job is still
+   *   held.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     RELEASE.check(options);
@@ -268,7 +303,11 @@ export class Job extends StoredJob implements AsyncDisposable {
       );
   }
 
-  /** Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more. @param reason A text or an error. */
+  /**
+   * Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more.
+   *
+   * @param reason A text or an error.
+   */
   async giveUp(reason: unknown = "the job was given up"): Promise<void> {
     if (this.#state === "held" && reason instanceof Error) this.#span?.recordError(reason);
     await this.#endTake({ kind: "given-up", ...jobFailureOf(reason) });
@@ -283,7 +322,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isSuspect;
   }
 
-  /** @internal The job with the same id that must end before this one starts, and how often this one was requeued without using an attempt. */
+  /**
+   * @internal The job with the same id that must end before this one starts, and how often this one was
+   *   requeued without using an attempt.
+   */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
     const { after, takes } = this.#excused;
     return after === undefined ? undefined : { id: after, waits: Math.max(0, takes) };
@@ -308,7 +350,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return (this.#span = span);
   }
 
-  /** @internal Starts a span for a job from `take`. Without a handler, the span lasts as long as the job is held. */
+  /**
+   * @internal Starts a span for a job from `take`. Without a handler, the span lasts as long as the job is
+   *   held.
+   */
   traceWhileHeld(): void {
     this.#endsSpan = true;
     if (this.#state === "held") this.startRun();
@@ -325,7 +370,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * @internal Lets the writes of this job wait while the store is full. Otherwise a full store would use up the job's attempts.
+   * @internal Lets the writes of this job wait while the store is full. Otherwise a full store would use up
+   *   the job's attempts.
    * @param stop Aborted when `work` is stopped. That ends the wait.
    */
   workUntil(stop: AbortSignal): void {
@@ -337,7 +383,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error !== undefined && error === this.#outageError;
   }
 
-  /** @internal True while a write waits for space in the store. It stays true if the signal has ended that wait. */
+  /**
+   * @internal True while a write waits for space in the store. It stays true if the signal has ended that
+   *   wait.
+   */
   get waitsForRoom(): boolean {
     return this.#waitsForSpace;
   }
@@ -385,12 +434,18 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#timedOut.reject(error);
   }
 
-  /** True if the handler has timed out. `work` then ends the attempt as a failure, even if the handler gives the job back in response to `lost`. */
+  /**
+   * True if the handler has timed out. `work` then ends the attempt as a failure, even if the handler gives
+   * the job back in response to `lost`.
+   */
   get #isTimedOut(): boolean {
     return this.#state === "held" && this.lost.aborted;
   }
 
-  /** Ends the take without finishing the job. Waits until the outcome is written or the lease has ended, and the write continues in that case. */
+  /**
+   * Ends the take without finishing the job. Waits until the outcome is written or the lease has ended, and
+   * the write continues in that case.
+   */
   #endTake(outcome: TakeOutcome): Promise<boolean> {
     if (this.#state === "held" && outcome.kind !== "excused") this.#failure = outcome;
     return this.#serialize(async () => {
@@ -414,7 +469,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   #writeOutcome(outcome: TakeOutcome): Promise<boolean> {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RetryingStore(looseEnds.closed, { client, clock });
-    // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
+    // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as
+    // crashed.
     const retryOptions: RetryOptions = {
       clock,
       signal: looseEnds.closed,
@@ -498,7 +554,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error;
   }
 
-  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. If that never used up an attempt, a job that causes the exception would be retried forever. So it is excused only once, unless `work` was stopped before. */
+  /**
+   * True if this job may be the reason why the client was closed. A program closes its client at a shutdown,
+   * but also after an exception. If that never used up an attempt, a job that causes the exception would be
+   * retried forever. So it is excused only once, unless `work` was stopped before.
+   */
   get #mayHaveCausedClose(): boolean {
     return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stopSignal?.aborted !== true;
   }

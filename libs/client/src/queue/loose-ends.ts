@@ -10,7 +10,11 @@ interface LooseEndsDependencies {
 /** How long `close` waits for a cluster that doesn't answer. */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/** Tracks the in-flight operations of one queue object that take a job or end a take, including those whose callers no longer wait. If the process exited now, their jobs would lose an attempt. So `work` and `close` wait for them. */
+/**
+ * Tracks the in-flight operations of one queue object that take a job or end a take, including those whose
+ * callers no longer wait. If the process exited now, their jobs would lose an attempt. So `work` and `close`
+ * wait for them.
+ */
 export class LooseEnds implements AsyncDisposable {
   readonly #pending = new Set<Promise<unknown>>();
   readonly #closed = new AbortController();

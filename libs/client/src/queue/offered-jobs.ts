@@ -1,4 +1,7 @@
-/** Requests *offers* from the leader: ready jobs that no other worker is about to take. `JobOffers` is the leader's side. */
+/**
+ * Requests *offers* from the leader: ready jobs that no other worker is about to take. `JobOffers` is the
+ * leader's side.
+ */
 import type { OfferRequest } from "@quorate/protocol";
 import { OFFER, type OfferOptions } from "../kv/requests";
 import type { RangeResult } from "../values/results";
@@ -7,7 +10,10 @@ import { CRASH_SUSPECT, type ReadyJob } from "./queue-keys";
 
 export interface OfferQuery {
   readonly count: number;
-  /** If false, the leader may skip a job that has become ready in the last 100 ms and is older than its last offers. */
+  /**
+   * If false, the leader may skip a job that has become ready in the last 100 ms and is older than its last
+   * offers.
+   */
   readonly needsOldest: boolean;
   readonly takesSuspects: boolean;
 }
@@ -15,10 +21,15 @@ export interface OfferQuery {
 /** The timeout for withdrawing offers. They expire by themselves soon after. */
 const WITHDRAW_TIMEOUT_MS = 1000;
 
-/** The jobs that the leader has offered to one queue object, and so withholds from other workers for a moment. */
+/**
+ * The jobs that the leader has offered to one queue object, and so withholds from other workers for a moment.
+ */
 export class OfferedJobs {
   #worker: string | undefined;
-  /** The ids of the last offers that are still ready, as far as this worker knows. "unknown" while their response is missing. */
+  /**
+   * The ids of the last offers that are still ready, as far as this worker knows. "unknown" while their
+   * response is missing.
+   */
   #unusedIds: Set<string> | "unknown" = new Set();
 
   constructor(private readonly context: QueueContext) {}

@@ -4,8 +4,8 @@ import { WatchCompactedError } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
 
 /**
- * Waits until a paused queue may have been resumed, or the signal is aborted. The caller must then read the queue again. So this also returns
- * when nobody has served the watch for some seconds.
+ * Waits until a paused queue may have been resumed, or the signal is aborted. The caller must then read the
+ * queue again. So this also returns when nobody has served the watch for some seconds.
  *
  * @param pausedAt A revision at which the queue was paused.
  */

@@ -46,7 +46,11 @@ function untypedJson(payload: unknown, queue: string): string {
   }
 }
 
-/** Gives a job of a typed queue its `data`. @throws {InvalidValueError} */
+/**
+ * Gives a job of a typed queue its `data`.
+ *
+ * @throws {InvalidValueError}
+ */
 export async function decodePayload(job: Job, { schema, keys }: Context): Promise<void> {
   try {
     Object.assign(job, { data: await readJson(schema!, job.text) });

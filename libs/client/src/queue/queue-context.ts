@@ -26,7 +26,10 @@ export interface QueueDependencies extends CommitDependencies {
   };
   /** The client that takes and finishes jobs. Its writes may use the headroom beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
-  /** Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held then. */
+  /**
+   * Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held
+   * then.
+   */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
   /** Default: the system's scheduler. */

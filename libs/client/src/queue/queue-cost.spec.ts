@@ -9,7 +9,10 @@ const JOBS = 20;
 const LISTED_JOBS = Number(process.env["QUEUE_JOBS"] ?? MANY);
 
 describe("the cost of a queue", () => {
-  /** Returns the steps of the store for each job that is added, taken and finished, after `count` jobs in some state. */
+  /**
+   * Returns the steps of the store for each job that is added, taken and finished, after `count` jobs in some
+   * state.
+   */
   async function stepsAfter(count: number, state: "ready" | "taken" | "finished"): Promise<number> {
     const bench = new RecipeBench();
     const client = bench.client("worker");
@@ -48,7 +51,10 @@ describe("the cost of a queue", () => {
     },
   );
 
-  /** Returns the calls and the steps of the store for each operation, beside so many waiting, delayed and dead jobs each. */
+  /**
+   * Returns the calls and the steps of the store for each operation, beside so many waiting, delayed and dead
+   * jobs each.
+   */
   async function costsBeside(count: number): Promise<Record<string, { batches: number; steps: number }>> {
     const bench = new RecipeBench();
     const client = bench.client("worker");
@@ -112,7 +118,10 @@ describe("the cost of a queue", () => {
     }
   }, 120_000);
 
-  /** Returns the requests and the steps of the store for a page of 20 jobs, and for a pause, beside so many jobs in one state. */
+  /**
+   * Returns the requests and the steps of the store for a page of 20 jobs, and for a pause, beside so many
+   * jobs in one state.
+   */
   async function operatorCosts(count: number, state: JobState): Promise<Record<string, [number, number]>> {
     const bench = new RecipeBench();
     const client = bench.client("operator");

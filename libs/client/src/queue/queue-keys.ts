@@ -13,7 +13,11 @@ import { between, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
-/** Matches a queue name that would put its keys among those of another queue, whose name precedes the match. Names such as `app/jobs` are too common to reject. Their keys sort after all ids of `app`, which begin with digits, so that queue can leave them out. */
+/**
+ * Matches a queue name that would put its keys among those of another queue, whose name precedes the match.
+ * Names such as `app/jobs` are too common to reject. Their keys sort after all ids of `app`, which begin with
+ * digits, so that queue can leave them out.
+ */
 const NESTED_PART = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
 
 /** A job's key in `ready`. */
@@ -24,13 +28,18 @@ export interface ReadyJob {
   readonly mark: string;
 }
 
-/** The value in `ready` of a job whose worker died while it had the job. The job may have caused that crash. */
+/**
+ * The value in `ready` of a job whose worker died while it had the job. The job may have caused that crash.
+ */
 export const CRASH_SUSPECT = "alone";
 
 const REASON_CHARACTERS_MAX = 1000;
 const STACK_CHARACTERS_MAX = 4000;
 
-/** Builds the conditions and operations with which workers change the keys of one queue. Programs in other languages use the same transactions. */
+/**
+ * Builds the conditions and operations with which workers change the keys of one queue. Programs in other
+ * languages use the same transactions.
+ */
 export class QueueKeys extends QueueLayout {
   /** An operation that finds a key if the queue is paused. */
   readonly readPause: Operation;
@@ -61,7 +70,10 @@ export class QueueKeys extends QueueLayout {
     return operation.range(part === "delayed" ? this.delays : this.all(part), { countOnly: true });
   }
 
-  /** Takes a job if it is still ready and the queue isn't paused, and reads it. The cluster refuses that if somebody has deleted the job's payload. */
+  /**
+   * Takes a job if it is still ready and the queue isn't paused, and reads it. The cluster refuses that if
+   * somebody has deleted the job's payload.
+   */
   take(job: ReadyJob, lease: bigint): TransactionPlan {
     const { id } = job;
     const name = this.nameOf(id);
@@ -82,7 +94,10 @@ export class QueueKeys extends QueueLayout {
     return compare.modRevision(this.of("ready", id), "=", revision);
   }
 
-  /** Returns conditions that hold if no job has a higher id. Dead jobs count too, because a retry returns them to their old position. */
+  /**
+   * Returns conditions that hold if no job has a higher id. Dead jobs count too, because a retry returns them
+   * to their old position.
+   */
   isLast(id: string): Condition[] {
     return (["jobs", "dead"] as const).map((part) =>
       compare.createRevision(between(this.of(part, id), this.all(part).end!), "=", 0),
@@ -105,8 +120,9 @@ export class QueueKeys extends QueueLayout {
   }
 
   /**
-   * Copies a payload between `jobs` and `dead`. A job just below the size limit of requests can't move together with the other writes of its
-   * step, so it is copied first. This request is smaller than that of its `add`.
+   * Copies a payload between `jobs` and `dead`. A job just below the size limit of requests can't move
+   * together with the other writes of its step, so it is copied first. This request is smaller than that of
+   * its `add`.
    */
   copy(from: StoredKey, to: string): TransactionPlan {
     const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
@@ -116,7 +132,8 @@ export class QueueKeys extends QueueLayout {
   /**
    * Returns the operations that move a job to `dead`.
    *
-   * @param payload `undefined` if it is copied already. The key is still written, because a cause must have its revision.
+   * @param payload `undefined` if it is copied already. The key is still written, because a cause must have
+   *   its revision.
    */
   toDead(id: string, payload: Uint8Array | undefined, cause?: Cause): Operation[] {
     const steps = [

@@ -9,8 +9,9 @@ const JOBS = 60;
 const TTL_SECONDS = 2;
 const ATTEMPTS_MAX = 3;
 
-// Goal: only a job's own failures count. Method: workers in virtual time meet deployments, cuts, outages and lost responses, while an operator
-// cancels and reschedules jobs and pauses the queue. The handlers count their own failures, and nothing else may use an attempt or kill a job.
+// Goal: only a job's own failures count. Method: workers in virtual time meet deployments, cuts, outages and
+// lost responses, while an operator cancels and reschedules jobs and pauses the queue. The handlers count
+// their own failures, and nothing else may use an attempt or kill a job.
 describe("a queue whose workers are deployed and cut off", () => {
   collectWarnings(); // of the outages
 
@@ -37,7 +38,8 @@ describe("a queue whose workers are deployed and cut off", () => {
         tokens.push(job.fencingToken);
         await wait(randomInteger(prng, 0, 600));
         if (stop.aborted && randomChance(prng, 0.5)) return job.giveBack();
-        // A failure that its worker can't report may be overtaken by the next attempt, so the checks below would be inexact.
+        // A failure that its worker can't report may be overtaken by the next attempt, so the checks below
+        // would be inexact.
         if (!job.isHeld || cut.has(name) || randomChance(prng, 0.1))
           return job.release({ delayMs: randomPick(prng, [0, 300]) });
         if (failures[number]! < dueFailures[number]!) {

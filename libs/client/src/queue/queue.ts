@@ -38,9 +38,15 @@ import {
 } from "../calls/options";
 
 export const QUEUE_OPTIONS = {
-  /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its minimum. */
+  /**
+   * Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its
+   * minimum.
+   */
   ttlSeconds: LEASE_SECONDS,
-  /** After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same. Default: 5. */
+  /**
+   * After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same.
+   * Default: 5.
+   */
   attemptsMax: POSITIVE_INTEGER,
   /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
@@ -80,10 +86,18 @@ export type JobListOptions = OptionsOf<typeof JOB_LIST_OPTIONS>;
 
 /** The operations on a queue inside a transaction. */
 export interface QueueTransaction<Added = Payload> {
-  /** Adds a job if the transaction commits. @returns Its id. With `details: true`, also whether it is added. */
+  /**
+   * Adds a job if the transaction commits.
+   *
+   * @returns Its id. With `details: true`, also whether it is added.
+   */
   add(payload: Added, options: JobOptions & { readonly details: true }): Promise<AddResult>;
   add(payload: Added, options?: JobOptions): Promise<string>;
-  /** Deletes a job that is waiting, delayed or dead, if the transaction commits. @returns False if there is no such job, or if a worker has it. */
+  /**
+   * Deletes a job that is waiting, delayed or dead, if the transaction commits.
+   *
+   * @returns False if there is no such job, or if a worker has it.
+   */
   cancel(id: string): Promise<boolean>;
 }
 
@@ -114,7 +128,8 @@ const DEFAULT_ATTEMPTS_MAX = 5;
 /**
  * A work queue that all clients of the cluster share by its name. Made by `QuorateClient.queue`.
  *
- * Jobs are taken in the order in which they were added. One worker at a time has a job, and each job is finished once.
+ * Jobs are taken in the order in which they were added. One worker at a time has a job, and each job is
+ * finished once.
  */
 export class Queue<Added = Payload, Taken extends Job = Job> {
   readonly #context: QueueContext;
@@ -180,7 +195,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return toAddResult(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
 
-  /** Adds and cancels jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
+  /**
+   * Adds and cancels jobs in a transaction of any namespace of this connection:
+   * `job.finish((tx) => mails.in(tx).add(mail))`.
+   */
   in(transaction: Transaction): QueueTransaction<Added> {
     const { root, keySpace, keys } = this.#context;
     const tx = transactionInNamespace({ root, keys: keySpace }, transaction, `the queue ${keys.name}`);
@@ -206,7 +224,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     } as QueueTransaction<Added>;
   }
 
-  /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
+  /**
+   * Looks up the newest job with the id that `add` has returned.
+   *
+   * @returns `undefined` if it was finished or cancelled, or never added.
+   */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
     const record = await this.#storedJobs.jobs(GET.check(options)).get(checkedId("get", id));
     return record && toFoundJob(record);
@@ -226,17 +248,22 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added. Workers of Quorate 0.4.0, and programs
-   * whose take doesn't check for a pause, still take jobs.
+   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added.
+   * Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.
    *
    * @returns False if the queue was paused already.
    */
   async pause(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    // Use the workers' client, which may exceed the space quota: the reason for a pause may well be a full store.
+    // Use the workers' client, which may exceed the space quota: the reason for a pause may well be a full
+    // store.
     return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).pause();
   }
 
-  /** Lets the workers of a paused queue go on. @returns False if it wasn't paused. */
+  /**
+   * Lets the workers of a paused queue go on.
+   *
+   * @returns False if it wasn't paused.
+   */
   async resume(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).resume();
   }
@@ -264,25 +291,31 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Waits for the oldest job and takes it: `await using job = await queue.take()`. It also waits while the queue is paused, the cluster is
-   * unavailable, or a quota or limit refuses it.
+   * Waits for the oldest job and takes it: `await using job = await queue.take()`. It also waits while the
+   * queue is paused, the cluster is unavailable, or a quota or limit refuses it.
    *
-   * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed. DEADLINE_EXCEEDED after `timeoutMs`.
+   * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed. DEADLINE_EXCEEDED
+   *   after `timeoutMs`.
    */
   async take(options: WaitOptions = {}): Promise<Taken> {
     return (await this.#take("take", options))!;
   }
 
-  /** Like `take`, but returns `undefined` if no job waits or the queue is paused, and fails if the cluster is unavailable. */
+  /**
+   * Like `take`, but returns `undefined` if no job waits or the queue is paused, and fails if the cluster is
+   * unavailable.
+   */
   tryTake(options: WaitOptions = {}): Promise<Taken | undefined> {
     return this.#take("tryTake", options);
   }
 
   /**
-   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler returns, its job is
-   * finished, unless it has ended the job itself. If it throws, the job is tried again later.
+   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler
+   * returns, its job is finished, unless it has ended the job itself. If it throws, the job is tried again
+   * later.
    *
-   * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user. UNAVAILABLE: the connection has given up.
+   * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user. UNAVAILABLE: the
+   *   connection has given up.
    */
   async work(handler: (job: Taken) => unknown, options: WorkOptions = {}): Promise<void> {
     if (typeof handler !== "function")
@@ -303,7 +336,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     };
   }
 
-  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until `retry` or `deleteDead`. */
+  /**
+   * Reads the jobs that were given up after their last attempt, oldest first. They stay until `retry` or
+   * `deleteDead`.
+   */
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
@@ -314,7 +350,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Requeues the oldest dead job with this id at its old position, even if a newer job has the id. Its attempts are reset.
+   * Requeues the oldest dead job with this id at its old position, even if a newer job has the id. Its
+   * attempts are reset.
    *
    * @returns False if there is no such dead job.
    */
@@ -322,7 +359,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return this.#storedJobs.jobs(CHANGE.check(options)).retry(checkedId("retry", id));
   }
 
-  /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
+  /**
+   * Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it.
+   *
+   * @returns False if there is no such dead job.
+   */
   async deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#storedJobs.jobs(CHANGE.check(options)).deleteDead(checkedId("deleteDead", id));
   }

@@ -1,9 +1,14 @@
 /**
  * Lets a worker wait until a job may be ready, and tracks which jobs are.
  *
- * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its events. So a worker that keeps up takes each new job without a read. With a backlog the events would be useless work, so the watch ends then. The worker requests offers from the leader instead, and reads the queue only now and then.
+ * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its
+ * events. So a worker that keeps up takes each new job without a read. With a backlog the events would be
+ * useless work, so the watch ends then. The worker requests offers from the leader instead, and reads the
+ * queue only now and then.
  *
- * All idle workers see each new job. To avoid a thundering herd, each waits for a random jitter, and goes on waiting if it sees another take the job. The jitter starts at 0, grows when the worker loses a race, and shrinks when it gets a job.
+ * All idle workers see each new job. To avoid a thundering herd, each waits for a random jitter, and goes on
+ * waiting if it sees another take the job. The jitter starts at 0, grows when the worker loses a race, and
+ * shrinks when it gets a job.
  */
 import { systemScheduler, type Timer } from "@quorate/base";
 import { WatchCompactedError, type WatchEvent } from "../watch/watch";
@@ -23,13 +28,22 @@ export interface ReadyJobs {
 
 const JITTER_MS_MIN = 16;
 const JITTER_MS_MAX = 1000;
-/** After a key in `taken` is deleted, the worker checks for abandoned jobs within this time, and not before half of it. */
+/**
+ * After a key in `taken` is deleted, the worker checks for abandoned jobs within this time, and not before
+ * half of it.
+ */
 const ABANDONED_CHECK_MS = 1000;
-/** The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked after this time. */
+/**
+ * The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked
+ * after this time.
+ */
 const DELAY_RECHECK_MS = 60_000;
 /** More ready jobs than this count as a backlog, and close the watch. */
 const BACKLOG_JOBS = 256;
-/** With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return such a job within {@link ABANDONED_CHECK_MS}. */
+/**
+ * With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return
+ * such a job within {@link ABANDONED_CHECK_MS}.
+ */
 const BACKLOG_READ_MS = ABANDONED_CHECK_MS / 2;
 /** How long the watch stays open while no caller wants a job. */
 const IDLE_CLOSE_MS = 10_000;
@@ -59,9 +73,11 @@ export class ReadyWatch {
   ) {}
 
   /**
-   * Returns the cached ready jobs. `undefined` means that the worker must read them, and then call {@link update}. "backlog" means that it only knows that jobs were ready a moment ago.
+   * Returns the cached ready jobs. `undefined` means that the worker must read them, and then call
+   * {@link update}. "backlog" means that it only knows that jobs were ready a moment ago.
    *
-   * @returns `undefined` if the worker must read, and then call {@link update}. "backlog" if it only knows that jobs were ready a moment ago.
+   * @returns `undefined` if the worker must read, and then call {@link update}. "backlog" if it only knows
+   *   that jobs were ready a moment ago.
    */
   cachedJobs(): ReadyJobs | "backlog" | undefined {
     this.#idleTimer?.cancel();
@@ -95,7 +111,9 @@ export class ReadyWatch {
     this.#ready = new Map(read.ready.map((job) => [job.id, job]));
   }
 
-  /** Removes jobs that this worker has taken, or has found to be no longer ready. Their events may come later. */
+  /**
+   * Removes jobs that this worker has taken, or has found to be no longer ready. Their events may come later.
+   */
   forget(jobs: readonly ReadyJob[]): void {
     for (const { id, revision } of jobs)
       if (this.#ready.get(id)?.revision === revision) this.#ready.delete(id);

@@ -2,7 +2,10 @@ import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
 import { ignoreErrors } from "../calls/traces";
 
-/** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
+/**
+ * Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter
+ * may throw itself.
+ */
 export function describeThrown(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
   for (const format of [toText, inspect]) {
     try {

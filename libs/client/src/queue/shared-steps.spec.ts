@@ -85,8 +85,9 @@ describe("jobs that share transactions", () => {
     };
     await bench.settled(bench.queue.work(handler, { concurrency: 100, signal: stop.signal }));
     expect(bench.keysIn("q/")).toEqual([]);
-    // Each 100 jobs wait for a read and a write to be added, and for an offer, a take and a finish. One read serves all rounds. Each job has two puts for its add, and two
-    // for its take. The other puts are markers. Each take is a call, because it needs a revision of its own.
+    // Each 100 jobs wait for a read and a write to be added, and for an offer, a take and a finish. One read
+    // serves all rounds. Each job has two puts for its add, and two for its take. The other puts are markers.
+    // Each take is a call, because it needs a revision of its own.
     expect([added, steps]).toEqual([
       { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
       { batches: 31, calls: 1041, puts: 2030, bytes: expect.closeTo(570_000, -5) },

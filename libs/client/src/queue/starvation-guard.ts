@@ -1,7 +1,10 @@
 /**
  * Prevents jobs that are released again and again from starving the others.
  *
- * A released job keeps its position and its attempts, so a worker that always takes the first ready job could cycle among a few released ones forever. Moving them to the end would change their ids, which define their position. So the worker alternates instead: after a job is released a second time, it takes one job that it has never released. Then it continues after the job that it released last.
+ * A released job keeps its position and its attempts, so a worker that always takes the first ready job could
+ * cycle among a few released ones forever. Moving them to the end would change their ids, which define their
+ * position. So the worker alternates instead: after a job is released a second time, it takes one job that it
+ * has never released. Then it continues after the job that it released last.
  */
 export class StarvationGuard {
   /** The highest id that was released. */
@@ -18,7 +21,10 @@ export class StarvationGuard {
     if (id > (this.#resumeAfter ?? "")) this.#resumeAfter = id;
   }
 
-  /** Returns the id after which to look for the next job, or `undefined` for the first ready job. Call it again if no job follows that id. */
+  /**
+   * Returns the id after which to look for the next job, or `undefined` for the first ready job. Call it
+   * again if no job follows that id.
+   */
   nextCursor(): string | undefined {
     const after = this.#isNewJobDue ? this.#highestReleasedId : this.#resumeAfter;
     if (this.#isNewJobDue) this.#isNewJobDue = false;

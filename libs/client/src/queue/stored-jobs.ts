@@ -32,7 +32,10 @@ interface NewJob {
   readonly after?: string | undefined;
 }
 
-/** The job or key that keeps a chosen id in use. `liveId` is missing if the id is only remembered in `ids`, or is the unique id of a job. */
+/**
+ * The job or key that keeps a chosen id in use. `liveId` is missing if the id is only remembered in `ids`, or
+ * is the unique id of a job.
+ */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -47,7 +50,11 @@ export class StoredJobs {
     this.#changes = new JobChanges(context.keys, this.#dependencies);
   }
 
-  /** Returns the operations on the stored jobs, for one call. @param client Default: the application's. */
+  /**
+   * Returns the operations on the stored jobs, for one call.
+   *
+   * @param client Default: the application's.
+   */
   jobs(options: WaitOptions & GuardOptions, client = this.context.client): QueueJobs {
     return new QueueJobs(
       this.context.keys,
@@ -76,8 +83,8 @@ export class StoredJobs {
   }
 
   /**
-   * Finds what keeps an id in use: a live job that has it, or any job that had it recently. A dead job holds a chosen id no longer than a finished one, or a
-   * nightly job that has died once would never run again.
+   * Finds what keeps an id in use: a live job that has it, or any job that had it recently. A dead job holds
+   * a chosen id no longer than a finished one, or a nightly job that has died once would never run again.
    *
    * @param finishingJobKey The key in `jobs` of a job that doesn't count.
    */
@@ -100,13 +107,20 @@ export class StoredJobs {
     return isLive ? { liveId: name!.text } : undefined;
   }
 
-  /** Returns the id in the keys of the job, if a worker has it. The key in `taken` of a delayed job has no lease. */
+  /**
+   * Returns the id in the keys of the job, if a worker has it. The key in `taken` of a delayed job has no
+   * lease.
+   */
   async runningJobId(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
     const taken = liveId === undefined ? undefined : await tx.get(this.context.keys.of("taken", liveId));
     return (taken?.lease ?? 0n) === 0n ? undefined : liveId;
   }
 
-  /** Changes dead jobs in one transaction, without reading them again. @throws {QuorateError} ABORTED: one of them has changed. */
+  /**
+   * Changes dead jobs in one transaction, without reading them again.
+   *
+   * @throws {QuorateError} ABORTED: one of them has changed.
+   */
   async changeDead(change: DeadChange, jobs: readonly DeadKeys[], timeoutMs: number): Promise<void> {
     const { client, keys } = this.context;
     const changeOne = (tx: Transaction, job: DeadKeys): Promise<boolean> => {

@@ -10,11 +10,17 @@ const UNKNOWN_BYTES_MIN = ROUND_BYTES / 32;
 
 /** Limits the jobs that a worker takes at once, by their number and by the size of their payloads. */
 export class TakeBatchSize {
-  /** The size estimate for a job whose id encodes none: about the largest payload of the last rounds. Before the first round, it is a cautious guess. */
+  /**
+   * The size estimate for a job whose id encodes none: about the largest payload of the last rounds. Before
+   * the first round, it is a cautious guess.
+   */
   #estimatedPayloadBytes = ROUND_BYTES / 8;
   #jobsMax = OFFERED_JOBS_MAX;
 
-  /** The most jobs of the next round. It is lower after a round of large jobs, so that the worker isn't offered many more than it takes. */
+  /**
+   * The most jobs of the next round. It is lower after a round of large jobs, so that the worker isn't
+   * offered many more than it takes.
+   */
   get jobsMax(): number {
     return this.#jobsMax;
   }

@@ -1,7 +1,9 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it checks whether its own lease has got the job.
+ * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision
+ * never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it
+ * checks whether its own lease has got the job.
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
 import { isTemporary, retryWithBackoff } from "../calls/retry-with-backoff";
@@ -32,7 +34,10 @@ type RunOperations = (
   ...operations: Operation[]
 ) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can only give the attempt back if it knows of the take. */
+/**
+ * Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because
+ * the worker can only give the attempt back if it knows of the take.
+ */
 export async function takeJob(
   ready: ReadyJob,
   lease: WorkerLease,
@@ -140,7 +145,10 @@ async function findTake(
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/** Finds by binary search the first uncompacted revision up to `now` at which the key no longer had the revision `writtenAt`. */
+/**
+ * Finds by binary search the first uncompacted revision up to `now` at which the key no longer had the
+ * revision `writtenAt`.
+ */
 async function findFirstChange(
   key: string,
   writtenAt: number,

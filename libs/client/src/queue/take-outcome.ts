@@ -1,6 +1,10 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
-// Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed, and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses* its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run forever.
+// Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed,
+// and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses*
+// its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job
+// meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its
+// workers run forever.
 import {
   countAttempts,
   parseCause,
@@ -20,7 +24,10 @@ export type TakeOutcome =
   | ({ readonly kind: "given-up" } & JobFailure)
   /** Another worker has found the job abandoned. */
   | { readonly kind: "crashed" }
-  /** The job is not to blame, so the attempt doesn't count. A job that was suspected of an earlier crash stays suspect. `isClose` means that the client was closed, which is excused only once per job. */
+  /**
+   * The job is not to blame, so the attempt doesn't count. A job that was suspected of an earlier crash stays
+   * suspect. `isClose` means that the client was closed, which is excused only once per job.
+   */
   | {
       readonly kind: "excused";
       readonly delayMs: number;
@@ -55,11 +62,15 @@ export interface TakeOutcomeWrites {
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/** How many revisions of excused takes a job remembers, to detect duplicates. A worker resends an excuse only until it has a response, so few are in flight for one job. */
+/**
+ * How many revisions of excused takes a job remembers, to detect duplicates. A worker resends an excuse only
+ * until it has a response, so few are in flight for one job.
+ */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /**
- * Computes the writes that end a take. Returns `undefined` if there is nothing to write, for example because an earlier call has written it.
+ * Computes the writes that end a take. Returns `undefined` if there is nothing to write, for example because
+ * an earlier call has written it.
  *
  * @returns `undefined` if there is nothing to write, for example because an earlier call has written it.
  */
@@ -123,7 +134,10 @@ export function planTakeOutcome(
   return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), deadAfterAttempts: attempts };
 }
 
-/** Revives a dead job that ran out of attempts only because this take was counted. Its other attempts still count. */
+/**
+ * Revives a dead job that ran out of attempts only because this take was counted. Its other attempts still
+ * count.
+ */
 function planRevival(
   take: Take,
   isClose: boolean | undefined,
@@ -145,7 +159,8 @@ function planRevival(
 }
 
 /**
- * Adds a take to the job's record of excused takes. Returns `undefined` if it is excused already, or if `retry` has reset the attempts since.
+ * Adds a take to the job's record of excused takes. Returns `undefined` if it is excused already, or if
+ * `retry` has reset the attempts since.
  *
  * @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since.
  */

@@ -24,14 +24,20 @@ export const WORK_OPTIONS = {
   concurrency: POSITIVE_INTEGER,
   /** Stops taking jobs. `work` resolves when each job that it took is finished or released. */
   signal: SIGNAL,
-  /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
+  /**
+   * The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed.
+   * Default: no limit.
+   */
   timeoutMs: POSITIVE_MILLISECONDS,
   /**
-   * Milliseconds until a job whose handler threw is taken again. They double with each attempt, up to a minute. Default: 1 s, and four
-   * times as long with each attempt, up to 15 minutes.
+   * Milliseconds until a job whose handler threw is taken again. They double with each attempt, up to a
+   * minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes.
    */
   retryDelayMs: DELAY,
-  /** Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a process warning. */
+  /**
+   * Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a
+   * process warning.
+   */
   onError: callback<(error: unknown, job: Job) => void>(),
 };
 export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
@@ -40,7 +46,10 @@ export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
 const WARNING_CHARACTERS_MAX = 1000;
 const CUSTOM_RETRY_DELAY_MS_MAX = 60_000;
-/** The most failed jobs that a worker holds until their retry while it works on others. It does so only if a quota leaves no space to store the delay. */
+/**
+ * The most failed jobs that a worker holds until their retry while it works on others. It does so only if a
+ * quota leaves no space to store the delay.
+ */
 const PENDING_RETRIES_MAX = 100;
 
 /** Calls `handler` with one job after another, in `concurrency` loops. */
@@ -53,7 +62,8 @@ export async function work(
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak its context to the next one.
+  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak
+  // its context to the next one.
   const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
     await decodePayload(job, context);
@@ -80,7 +90,10 @@ export async function work(
     await endAttempt(0);
   }
 
-  /** Runs the handler with its timeout. Nothing can stop a handler that has timed out, but it can't finish its job, and the next job doesn't wait for it. */
+  /**
+   * Runs the handler with its timeout. Nothing can stop a handler that has timed out, but it can't finish its
+   * job, and the next job doesn't wait for it.
+   */
   async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
     // A handler that waits for the cluster, or for space in the store, isn't slow, so its timeout restarts.
@@ -160,7 +173,10 @@ function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): vo
   );
 }
 
-/** Returns whether an abort caused the error. Calls that take a signal throw its reason, or an error with the reason as its cause. */
+/**
+ * Returns whether an abort caused the error. Calls that take a signal throw its reason, or an error with the
+ * reason as its cause.
+ */
 function isCausedBy({ reason }: AbortSignal, thrown: unknown): boolean {
   try {
     return thrown === reason || (thrown as { readonly cause?: unknown } | undefined)?.cause === reason;

@@ -9,7 +9,10 @@ const IDLE_REVOKE_MS = 10_000;
 /** How many times per TTL a timer checks that the process has not stalled. */
 const STALL_CHECKS_PER_TTL = 10;
 
-/** The lease of all jobs that one queue object has taken. It ends with the client, or when it isn't used any more. */
+/**
+ * The lease of all jobs that one queue object has taken. It ends with the client, or when it isn't used any
+ * more.
+ */
 export class WorkerLease implements AsyncDisposable {
   readonly #ended = new AbortController();
   #useCount = 0;
@@ -45,12 +48,19 @@ export class WorkerLease implements AsyncDisposable {
     return reason instanceof QuorateError && reason.code === "CANCELLED";
   }
 
-  /** True while the lease certainly exists. It also checks the clock, because a process that was suspended gets the `lost` signal late. */
+  /**
+   * True while the lease certainly exists. It also checks the clock, because a process that was suspended
+   * gets the `lost` signal late.
+   */
   get isAlive(): boolean {
     return !this.over.aborted && this.lease.remainingMs > 0;
   }
 
-  /** True if this process has recently stalled for so long that it missed a renewal. A handler may have blocked the event loop, and would do so again. So the loss of the lease then uses up an attempt of its jobs, unlike an outage. */
+  /**
+   * True if this process has recently stalled for so long that it missed a renewal. A handler may have
+   * blocked the event loop, and would do so again. So the loss of the lease then uses up an attempt of its
+   * jobs, unlike an outage.
+   */
   get hasFrozen(): boolean {
     this.#checkForStall();
     return this.context.clock.now() - this.#lastStalledAt < this.#ttlMs;
@@ -75,7 +85,8 @@ export class WorkerLease implements AsyncDisposable {
     this.#stallCheckTimer?.cancel();
     this.context.ended(this);
     this.#ended.abort(reason);
-    // Wait until the jobs have given their attempts back, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
+    // Wait until the jobs have given their attempts back, so that no other worker finds them abandoned. If
+    // the revocation fails, the lease expires.
     this.context.looseEnds
       .settled(this.#ttlMs)
       .then(() => this.context.spans.inBackground(() => this.lease.revoke()))

@@ -15,7 +15,10 @@ const DEFAULT_TTL_SECONDS = 10;
 const ACQUIRE_CALL = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
   ttlSeconds: "Give it to mutex, election or session.",
 });
-/** The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing renews it. */
+/**
+ * The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing
+ * renews it.
+ */
 const REVOKE_TIMEOUT_MS = 1000;
 
 /** The name of a lock or election, and the value that the contender's key gets. */
@@ -63,7 +66,8 @@ async function acquire(
     const { key, createRevision } = contender;
     const first = isFirst ? header : await queue.untilFirst(joined);
     if (first === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
-    // The response may be old if this process was suspended, so the clock decides whether the lease is still valid.
+    // The response may be old if this process was suspended, so the clock decides whether the lease is still
+    // valid.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
     return { key, createRevision, revision: first.revision, lease };
   } catch (error) {
@@ -91,7 +95,11 @@ async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
 const GRANT_RETRY_MS = 5000;
 
-/** Gives each claim (a lock or a leadership) a lease of its own. So a call whose response was lost can be retried: the second attempt finds the key of the first. A first attempt that arrives after the claim has ended fails, because its lease was revoked. */
+/**
+ * Gives each claim (a lock or a leadership) a lease of its own. So a call whose response was lost can be
+ * retried: the second attempt finds the key of the first. A first attempt that arrives after the claim has
+ * ended fails, because its lease was revoked.
+ */
 class LeasePerClaim implements ClaimSource {
   constructor(private readonly dependencies: RecipeDependencies) {}
 

@@ -2,7 +2,10 @@ import type { Bytes } from "../values/bytes";
 import type { Lease } from "../kv/lease";
 import type { ContenderStore } from "./contender-queue";
 
-/** The lease of a claim (a lock or a leadership): its own, or its share of a session's. `revoke` ends the claim and deletes its key. */
+/**
+ * The lease of a claim (a lock or a leadership): its own, or its share of a session's. `revoke` ends the
+ * claim and deletes its key.
+ */
 export type ClaimLease = Pick<Lease, "id" | "lost" | "remainingMs" | "revoke">;
 
 /** The lease, key suffix and store with which a contender starts to wait for a lock or a leadership. */

@@ -8,7 +8,9 @@ import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 import { RetryingStore } from "./retrying-store";
 import { JsonError, toJsonValue } from "../json";
 
-/** A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason. */
+/**
+ * A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason.
+ */
 export class ClaimLostError extends JsonError {
   override readonly name = "ClaimLostError";
   readonly code = "claim-lost";
@@ -34,8 +36,9 @@ export interface ClaimFields {
 /**
  * A held lock or leadership: a key with a lease of its own, until it is released or lost.
  *
- * A claim alone doesn't exclude two holders: one that was frozen or cut off may continue while the next one has begun. Use
- * `guard` in each write, or pass `fencingToken` to other systems, so that they refuse the old holder.
+ * A claim alone doesn't exclude two holders: one that was frozen or cut off may continue while the next one
+ * has begun. Use `guard` in each write, or pass `fencingToken` to other systems, so that they refuse the old
+ * holder.
  */
 export class Claim implements AsyncDisposable {
   readonly key: Uint8Array;
@@ -87,17 +90,25 @@ export class Claim implements AsyncDisposable {
     return this.#lost.signal;
   }
 
-  /** True while the claim is held. It also compares the clock, since a process that was frozen gets the `lost` signal late. */
+  /**
+   * True while the claim is held. It also compares the clock, since a process that was frozen gets the `lost`
+   * signal late.
+   */
   get isHeld(): boolean {
     return !this.#ended.signal.aborted && this.lease.remainingMs > 0;
   }
 
-  /** The milliseconds for which its lease certainly lasts without another renewal. 0 after it was lost or released. */
+  /**
+   * The milliseconds for which its lease certainly lasts without another renewal. 0 after it was lost or
+   * released.
+   */
   get remainingMs(): number {
     return this.#ended.signal.aborted ? 0 : this.lease.remainingMs;
   }
 
-  /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
+  /**
+   * A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`.
+   */
   get guard(): Condition {
     return bindGuardToNamespace(
       this.#keySpace,
@@ -122,7 +133,11 @@ export class Claim implements AsyncDisposable {
     return this.release();
   }
 
-  /** Marks the claim as lost. @returns The reason, also if the claim was over before. */
+  /**
+   * Marks the claim as lost.
+   *
+   * @returns The reason, also if the claim was over before.
+   */
   protected lose(why: string, cause?: unknown): ClaimLostError {
     const error = new ClaimLostError(this.key, why, cause === undefined ? {} : { cause });
     if (!this.#ended.signal.aborted) {

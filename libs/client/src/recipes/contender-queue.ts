@@ -14,8 +14,8 @@ export interface ContenderStore {
   /** Runs a transaction that only reads, so it may be repeated. */
   read(plan: TransactionPlan): Promise<TransactionResult>;
   /**
-   * Resolves once one of `keys` was deleted at `fromRevision` or later. It may resolve too early, such as after a compaction:
-   * the queue reads the keys again.
+   * Resolves once one of `keys` was deleted at `fromRevision` or later. It may resolve too early, such as
+   * after a compaction: the queue reads the keys again.
    */
   untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<unknown>;
   /** Reads the contenders among the keys of a range. Default: every key is a contender, as in etcd. */
@@ -61,8 +61,9 @@ export function proclaimPlan(contender: Contender, value: Bytes): TransactionPla
 }
 
 /**
- * All contenders for a lock or an election. Each has a key `<name>/<lease in hexadecimal>`, and the key that was created first
- * holds the lock or leads. Every other contender waits for the key right before its own, so that a deletion wakes only one.
+ * All contenders for a lock or an election. Each has a key `<name>/<lease in hexadecimal>`, and the key that
+ * was created first holds the lock or leads. Every other contender waits for the key right before its own, so
+ * that a deletion wakes only one.
  *
  * Keys and order are those of etcd (client/v3/concurrency), so clients of etcd can take part.
  */
@@ -82,7 +83,10 @@ export class ContenderQueue {
     return concatBytes([this.#keys.start, utf8(`${lease.toString(16)}${this.keySuffix}`)]);
   }
 
-  /** Creates the key of `lease` at the end of the queue, unless it exists. The same transaction finds the key before a new one. */
+  /**
+   * Creates the key of `lease` at the end of the queue, unless it exists. The same transaction finds the key
+   * before a new one.
+   */
   async join(lease: bigint, value: Bytes): Promise<JoinResult> {
     const key = this.keyOf(lease);
     const { header, succeeded, results } = await this.store.write({
@@ -106,8 +110,8 @@ export class ContenderQueue {
   /**
    * Waits until the contender is the first one.
    *
-   * One transaction reads its own key and the one before it. With two reads, a contender whose lease ended while it waited
-   * could get the lock.
+   * One transaction reads its own key and the one before it. With two reads, a contender whose lease ended
+   * while it waited could get the lock.
    *
    * @returns The header of that read, or `undefined` if the contender's key was deleted.
    */

@@ -1,8 +1,9 @@
 /**
  * Distinguishes the contenders of a lock or an election from other keys under its name.
  *
- * etcd counts every key under `NAME/`. So the key `orders/7/items` would hold the lock `orders/7` for ever, and the leader of `sched/eu` would
- * also lead `sched`. All clients still agree on the order of the real contenders, so they can share a lock.
+ * etcd counts every key under `NAME/`. So the key `orders/7/items` would hold the lock `orders/7` for ever,
+ * and the leader of `sched/eu` would also lead `sched`. All clients still agree on the order of the real
+ * contenders, so they can share a lock.
  */
 import { decodeUtf8 } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
@@ -18,17 +19,23 @@ export interface Contenders {
   readonly keyValues: readonly KeyValue[];
 }
 
-/** Matches a contender's name: a lease id in hexadecimal or decimal, optionally followed by the number of a session's claim. */
+/**
+ * Matches a contender's name: a lease id in hexadecimal or decimal, optionally followed by the number of a
+ * session's claim.
+ */
 const CONTENDER_NAME = /^(-?[0-9a-f]+)(?:-\d+)?$/;
-/** A name with this many digits counts as a lease id even if it isn't the key's lease, because a key keeps its name if `proclaim` gives it another lease. The ids that a cluster chooses are longer. */
+/**
+ * A name with this many digits counts as a lease id even if it isn't the key's lease, because a key keeps its
+ * name if `proclaim` gives it another lease. The ids that a cluster chooses are longer.
+ */
 const LEASE_DIGITS_MIN = 12;
 
 /**
  * Returns whether a key under a lock's name belongs to a contender.
  *
  * @param keys The range of all contenders.
- * @throws {QuorateError} FAILED_PRECONDITION: the key may be data with a TTL, or the contender of a client that names its keys in another way.
- * To ignore it could let two clients hold the lock.
+ * @throws {QuorateError} FAILED_PRECONDITION: the key may be data with a TTL, or the contender of a client
+ *   that names its keys in another way. To ignore it could let two clients hold the lock.
  */
 export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): boolean {
   const name = decodeUtf8(key.subarray(keys.start.length));
@@ -42,7 +49,10 @@ export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): 
   );
 }
 
-/** Lists the contenders by reading all keys under the name. That is expensive, so it is used only if the name has other keys too. */
+/**
+ * Lists the contenders by reading all keys under the name. That is expensive, so it is used only if the name
+ * has other keys too.
+ */
 export async function readContenders(
   client: { readonly range: RangeCall },
   keys: KeyRange,

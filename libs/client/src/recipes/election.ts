@@ -35,12 +35,13 @@ export class Election {
   }
 
   /**
-   * Waits until the caller leads or the signal is aborted. The wait survives failures of the cluster that are shorter than the
-   * TTL.
+   * Waits until the caller leads or the signal is aborted. The wait survives failures of the cluster that are
+   * shorter than the TTL.
    *
    * @param value Shown to observers, such as the leader's address.
    * @throws {ClaimLostError} A failure was longer, or somebody deleted the candidate's key.
-   * @throws {QuorateError} CANCELLED: the signal was aborted. The candidate's key is deleted, at the latest after the TTL.
+   * @throws {QuorateError} CANCELLED: the signal was aborted. The candidate's key is deleted, at the latest
+   *   after the TTL.
    */
   async campaign(value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
     const request = { ...this.options, name: this.#name, value };
@@ -57,8 +58,8 @@ export class Election {
 
   /**
    * Yields the current leader, then every new leader and every proclaimed value:
-   * `for await (const leader of election.observe())`. After a compaction, values in between may be missing. It ends with the
-   * loop, the signal or the client.
+   * `for await (const leader of election.observe())`. After a compaction, values in between may be missing.
+   * It ends with the loop, the signal or the client.
    *
    * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */
@@ -104,7 +105,8 @@ export class Election {
 /** A won election. It lasts until it is resigned, disposed of or lost. */
 export class Leadership extends Claim {
   /**
-   * Changes the value that observers see. It is sent once: if the outcome is unknown, the caller may repeat it.
+   * Changes the value that observers see. It is sent once: if the outcome is unknown, the caller may repeat
+   * it.
    *
    * @throws {ClaimLostError} The caller doesn't lead any more.
    */
@@ -117,7 +119,8 @@ export class Leadership extends Claim {
   /**
    * Ends the leadership. Idempotent, and does nothing if it was lost.
    *
-   * @throws {QuorateError} The cluster didn't answer in time. The leadership then ends with its TTL at the latest.
+   * @throws {QuorateError} The cluster didn't answer in time. The leadership then ends with its TTL at the
+   *   latest.
    */
   resign(): Promise<void> {
     return this.release();

@@ -27,7 +27,8 @@ export interface LeaderEventSource<Event extends LeaderEvent> {
 /**
  * Yields the current leader, then each new value and each new leader. It ends when a watch ends.
  *
- * After a compaction it reads the leader again, so values in between may be missing. No value is yielded twice.
+ * After a compaction it reads the leader again, so values in between may be missing. No value is yielded
+ * twice.
  *
  * @param contenders The keys of all contenders.
  */

@@ -4,7 +4,10 @@ import { operation } from "../kv/transaction";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "./claim";
 
-/** A clock whose timers stop when the process is "frozen", so that messages are handled before timers afterwards. */
+/**
+ * A clock whose timers stop when the process is "frozen", so that messages are handled before timers
+ * afterwards.
+ */
 class FreezableClock implements Clock {
   #isFrozen = false;
 
@@ -171,7 +174,8 @@ describe("Mutex", () => {
     bench.cluster.unanswered = 2;
     const lock = await bench.settled(locking);
     expect(bench.cluster.keys).toEqual([lock.keyText]);
-    expect(lock.fencingToken).toBe(1 + 1); // the first attempt's revision, although only the third was answered
+    // The first attempt's revision, although only the third was answered.
+    expect(lock.fencingToken).toBe(1 + 1);
   });
 
   it("fails if the cluster can't be reached at all", async () => {

@@ -5,10 +5,11 @@ import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import type { WaitOptions } from "../calls/wait-options";
 
 /**
- * A lock that all clients of a cluster share by its name. Contenders get it in the order in which they asked. Made by
- * `QuorateClient.mutex`.
+ * A lock that all clients of a cluster share by its name. Contenders get it in the order in which they asked.
+ * Made by `QuorateClient.mutex`.
  *
- * Each call of `lock` is a contender of its own, also within one process: a holder that calls it again waits for itself.
+ * Each call of `lock` is a contender of its own, also within one process: a holder that calls it again waits
+ * for itself.
  */
 export class Mutex {
   readonly #name: Bytes;
@@ -22,10 +23,12 @@ export class Mutex {
   }
 
   /**
-   * Waits for the lock until the signal is aborted. The wait survives failures of the cluster that are shorter than the TTL.
+   * Waits for the lock until the signal is aborted. The wait survives failures of the cluster that are
+   * shorter than the TTL.
    *
    * @throws {ClaimLostError} A failure was longer, or somebody deleted the contender's key.
-   * @throws {QuorateError} CANCELLED: the signal was aborted. The contender's key is deleted, at the latest after the TTL.
+   * @throws {QuorateError} CANCELLED: the signal was aborted. The contender's key is deleted, at the latest
+   *   after the TTL.
    */
   async lock(options: WaitOptions = {}): Promise<HeldLock> {
     return (await this.#acquire(options, { mayWait: true }))!;

@@ -12,8 +12,8 @@ import { LEASE_SECONDS, type OptionsOf } from "../calls/options";
 
 export const RECIPE_OPTIONS = {
   /**
-   * Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises it to its
-   * minimum.
+   * Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises
+   * it to its minimum.
    */
   ttlSeconds: LEASE_SECONDS,
 };

@@ -9,7 +9,10 @@ import type { ContenderStore } from "./contender-queue";
 import { readContenders, type Contenders } from "./contenders";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 
-/** Retries a contender's calls while the cluster is unavailable, until the signal is aborted. That is safe for writes too: a contender's key has a lease of its own, so a second attempt finds the key of the first. */
+/**
+ * Retries a contender's calls while the cluster is unavailable, until the signal is aborted. That is safe for
+ * writes too: a contender's key has a lease of its own, so a second attempt finds the key of the first.
+ */
 export class RetryingStore implements ContenderStore {
   constructor(
     private readonly signal: AbortSignal,
@@ -35,7 +38,8 @@ export class RetryingStore implements ContenderStore {
   /**
    * Waits until one of the keys is deleted.
    *
-   * @returns false if the history since `fromRevision` was compacted, so that the keys may have been deleted or not.
+   * @returns false if the history since `fromRevision` was compacted, so that the keys may have been deleted
+   *   or not.
    * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed.
    */
   async untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<boolean> {

@@ -15,7 +15,10 @@ import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 
-/** Lets each claim (a lock or a leadership) of a session share the session's lease, and gives it a key of its own: `NAME/LEASE-NUMBER`. */
+/**
+ * Lets each claim (a lock or a leadership) of a session share the session's lease, and gives it a key of its
+ * own: `NAME/LEASE-NUMBER`.
+ */
 export class SessionClaims implements ClaimSource {
   #claimCount = 0;
 
@@ -40,7 +43,8 @@ export class SessionClaims implements ClaimSource {
 /**
  * One claim's share of a session's lease.
  *
- * The lease outlives the claim. So a write that arrives late would create the key again, and nobody would release it. Therefore `revoke` first waits until the outcome of each write is known.
+ * The lease outlives the claim. So a write that arrives late would create the key again, and nobody would
+ * release it. Therefore `revoke` first waits until the outcome of each write is known.
  */
 class SessionLeaseShare implements ClaimLease {
   #pendingWrite: Promise<unknown> = Promise.resolve();
@@ -87,7 +91,8 @@ class SessionLeaseShare implements ClaimLease {
     const { clock } = this.dependencies;
     const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
-      // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any more.
+      // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any
+      // more.
       const decision = await retryWithBackoff(
         () => commitWithKnownOutcome(plan, options, this.dependencies),
         {
@@ -100,7 +105,10 @@ class SessionLeaseShare implements ClaimLease {
   }
 }
 
-/** A store that writes with the session's lease. A contender that gives up doesn't wait for the outcome of its write. */
+/**
+ * A store that writes with the session's lease. A contender that gives up doesn't wait for the outcome of its
+ * write.
+ */
 class SessionStore extends RetryingStore {
   constructor(
     private readonly giveUp: AbortSignal,

@@ -14,8 +14,8 @@ const checkRecipeOptions = rejectOptions("a lock or an election of a session", {
 /**
  * One lease for any number of locks and leaderships. Made by `QuorateClient.session`.
  *
- * Without a session each lock has a lease of its own, and each lease is renewed by messages of its own. With one, all of them
- * are lost together when the lease is lost: each then aborts its own `lost` signal.
+ * Without a session each lock has a lease of its own, and each lease is renewed by messages of its own. With
+ * one, all of them are lost together when the lease is lost: each then aborts its own `lost` signal.
  */
 export class Session implements AsyncDisposable {
   readonly #lease: Lease;
@@ -64,8 +64,8 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Releases all locks and leaderships and deletes the keys of the session, at one revision. Those that are still held abort
-   * their `lost` signal, because their holders may not know of it. Idempotent.
+   * Releases all locks and leaderships and deletes the keys of the session, at one revision. Those that are
+   * still held abort their `lost` signal, because their holders may not know of it. Idempotent.
    */
   close(): Promise<void> {
     this.#ended.abort(new Error("the session was closed"));

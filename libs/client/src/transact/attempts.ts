@@ -67,12 +67,21 @@ interface AttemptOptions {
 
 /** The backoff after attempts that failed with an error. */
 const BACK_OFF = { firstMs: 8, maxMs: 500 };
-/** The backoffs after conflicts with other clients, in multiples of a commit's duration. So they are short on an idle machine and long on a busy one. */
+/**
+ * The backoffs after conflicts with other clients, in multiples of a commit's duration. So they are short on
+ * an idle machine and long on a busy one.
+ */
 const CONFLICT_BACKOFF_COMMITS = [16, 48, 64];
 const CONFLICT_BACKOFF_MS_MAX = 2000;
-/** A function that runs longer than this loses its position in the key queues, because it may be waiting for a call that is queued behind it. */
+/**
+ * A function that runs longer than this loses its position in the key queues, because it may be waiting for a
+ * call that is queued behind it.
+ */
 const HEAD_OF_QUEUE_MS_MAX = 1000;
-/** For how many calls speculation on a key is turned off after a function has needed the key's revision. The next functions probably need it too. */
+/**
+ * For how many calls speculation on a key is turned off after a function has needed the key's revision. The
+ * next functions probably need it too.
+ */
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
@@ -114,7 +123,8 @@ export class TransactionAttempts<T> {
       this.#speculation = undefined;
       const result = await this.#attempt(isLast);
       if (result !== undefined) return result;
-      // A wrong speculation is no conflict with another client, so the call neither backs off nor loses its position in the queue.
+      // A wrong speculation is no conflict with another client, so the call neither backs off nor loses its
+      // position in the queue.
       const { queueKey, keyValue, wasRevisionNeeded } = this.#speculation!;
       keyQueues.pausePipelining(queueKey, wasRevisionNeeded ? SPECULATION_PAUSE_CALLS : 1);
       if (signal?.aborted === true) throw cancelledError(signal);
@@ -123,7 +133,8 @@ export class TransactionAttempts<T> {
   }
 
   /**
-   * Runs the function once, and commits its writes. Returns `undefined` if it ran on a wrong speculation, which has had no effect.
+   * Runs the function once, and commits its writes. Returns `undefined` if it ran on a wrong speculation,
+   * which has had no effect.
    *
    * @returns `undefined` if the function has run on a wrong forecast. That has had no effect.
    */
@@ -163,7 +174,8 @@ export class TransactionAttempts<T> {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#failed(error);
       if (mayBeDueToLease(error) && this.#ttls !== undefined && !this.#hasNewLeases) {
-        // Retry once with new shared leases. If that doesn't help, the cause is a key or a lease of the caller.
+        // Retry once with new shared leases. If that doesn't help, the cause is a key or a lease of the
+        // caller.
         this.#hasNewLeases = true;
         for (const seconds of this.#ttls) this.dependencies.expiring.forget(seconds);
         return this.#failed(error);
@@ -174,7 +186,11 @@ export class TransactionAttempts<T> {
     }
   }
 
-  /** Validates a speculative read for a call that ends without a write, and so has no commit to check it. It isn't enough that the preceding write has happened: another client may have changed the key again before this call began. */
+  /**
+   * Validates a speculative read for a call that ends without a write, and so has no commit to check it. It
+   * isn't enough that the preceding write has happened: another client may have changed the key again before
+   * this call began.
+   */
   async #isSpeculationValid(scope: TransactionScope): Promise<boolean> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
@@ -191,7 +207,10 @@ export class TransactionAttempts<T> {
     return response?.succeeded === true;
   }
 
-  /** Waits for the write that a speculative read depends on. Its revision then becomes that of the function's reads. */
+  /**
+   * Waits for the write that a speculative read depends on. Its revision then becomes that of the function's
+   * reads.
+   */
   async #confirm(scope: TransactionScope, speculation: SpeculativeRead): Promise<boolean> {
     scope.header = await speculation.confirmed(this.options.signal);
     return scope.header !== undefined;
@@ -207,7 +226,10 @@ export class TransactionAttempts<T> {
     );
   }
 
-  /** Performs a read of the function. Only the very first read waits in the key's queue: after it, the function has seen a state that waiting would make stale. */
+  /**
+   * Performs a read of the function. Only the very first read waits in the key's queue: after it, the
+   * function has seen a state that waiting would make stale.
+   */
   async #queuedRead(
     scope: TransactionScope,
     range: KeyRange,
@@ -240,7 +262,8 @@ export class TransactionAttempts<T> {
     const { root, clock, mustBeOpen } = this.dependencies;
     mustBeOpen();
     const { signal, ticket } = this.options;
-    // The read gets the call's whole remaining time: on a slow link a large range takes long, and only the caller knows what is too long.
+    // The read gets the call's whole remaining time: on a slow link a large range takes long, and only the
+    // caller knows what is too long.
     const attempt = (attempts: number): Promise<RangeResult> =>
       root.range(range, {
         revision,
@@ -271,7 +294,8 @@ export class TransactionAttempts<T> {
     if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation)))
       return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
-    // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it while this one waits for a grant.
+    // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it
+    // while this one waits for a grant.
     if (scope.hasExpiries)
       await untilAborted(
         scope.attachLeases((seconds) => this.#leaseFor(seconds)),
@@ -304,7 +328,10 @@ export class TransactionAttempts<T> {
     return this.dependencies.expiring.leaseFor(ttlSeconds);
   }
 
-  /** Finds the revision of a key that was read speculatively, because the function may have returned it. The preceding call may have ended without learning that revision. */
+  /**
+   * Finds the revision of a key that was read speculatively, because the function may have returned it. The
+   * preceding call may have ended without learning that revision.
+   */
   async #findRevision(speculation: SpeculativeRead, { revision }: ResponseHeader): Promise<void> {
     if ((await speculation.confirmed(this.options.signal)) !== undefined) return;
     const { keyValues } = await this.#read(exactly(speculation.keyValue.key), revision - 1, 0);
@@ -327,7 +354,8 @@ export class TransactionAttempts<T> {
   ): Promise<Decision> {
     const reservation = this.#reservation;
     const { signal, ticket } = this.options;
-    // A call that lost although it held a reservation is losing to plain writes, which ignore reservations. It must not keep the others waiting again.
+    // A call that lost although it held a reservation is losing to plain writes, which ignore reservations.
+    // It must not keep the others waiting again.
     const reserves = this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
     const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
     const [changed, ...others] = ranges;
@@ -362,7 +390,10 @@ export class TransactionAttempts<T> {
     return this.#commit(scope, keys, ranges);
   }
 
-  /** Counts a conflict with another client, and returns the backoff. There is none after a first conflict while contention is low. */
+  /**
+   * Counts a conflict with another client, and returns the backoff. There is none after a first conflict
+   * while contention is low.
+   */
   #backoffAfterConflict(commitMs: number): number {
     const { contention } = this.dependencies;
     this.#commitMs = commitMs;
@@ -386,7 +417,9 @@ export class TransactionAttempts<T> {
     return backOffMs(BACK_OFF, this.#attemptCount) * this.#jitter();
   }
 
-  /** Returns a random factor from 0.25 to 1 for a backoff, so that calls which conflicted don't collide again. */
+  /**
+   * Returns a random factor from 0.25 to 1 for a backoff, so that calls which conflicted don't collide again.
+   */
   #jitter(): number {
     return 0.25 + (0.75 * Number(this.dependencies.randomId() & 0xffffn)) / 0xffff;
   }

@@ -1,22 +1,24 @@
 /**
  * Commits a transaction, and finds out what became of it if the response is lost.
  *
- * Without a response, a transaction may have taken effect, may have been dropped, or may still be on its way. Sending it again could apply
- * it twice. Reading its keys doesn't settle the question: others may have changed them since, and the transaction may arrive just after the
- * read. The cluster could recognize repeated requests by an id, but every member would have to store these ids, and etcd's API has none.
+ * Without a response, a transaction may have taken effect, may have been dropped, or may still be on its way.
+ * Sending it again could apply it twice. Reading its keys doesn't settle the question: others may have
+ * changed them since, and the transaction may arrive just after the read. The cluster could recognize
+ * repeated requests by an id, but every member would have to store these ids, and etcd's API has none.
  *
- * So the transaction also writes a *marker*, a key of this client, on the condition that the marker is unchanged. After a lost response, the
- * client sends a second transaction with the same condition. With a marker that was last changed at revision 7:
+ * So the transaction also writes a *marker*, a key of this client, on the condition that the marker is
+ * unchanged. After a lost response, the client sends a second transaction with the same condition. With a
+ * marker that was last changed at revision 7:
  *
  *    first    if (the caller's conditions, and marker at 7)  then (the caller's writes, and put marker = "ID")
  *    second   if (marker at 7)                               then (put marker = "not ID")   else (get marker)
  *
- * At most one of the two can succeed. If the second does, the first has had no effect and never will. If the second finds "ID", the first
- * took effect, at the marker's mod revision. The second transaction changes none of the caller's keys, so it can be repeated until it is
- * answered.
+ * At most one of the two can succeed. If the second does, the first has had no effect and never will. If the
+ * second finds "ID", the first took effect, at the marker's mod revision. The second transaction changes none
+ * of the caller's keys, so it can be repeated until it is answered.
  *
- * If somebody else has deleted or changed the marker, the outcome stays unknown. A marker that didn't exist before needs one more check:
- * see `findInHistory`.
+ * If somebody else has deleted or changed the marker, the outcome stays unknown. A marker that didn't exist
+ * before needs one more check: see `findInHistory`.
  */
 import type { Clock } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
@@ -57,7 +59,10 @@ export interface CommitDependencies {
 export type Decision =
   /** The conditions were compared, and the response came. */
   | { readonly kind: "answered"; readonly result: TransactionResult }
-  /** The response was lost, but the conditions were met and the writes took effect, at the revision of `header`. */
+  /**
+   * The response was lost, but the conditions were met and the writes took effect, at the revision of
+   * `header`.
+   */
   | { readonly kind: "applied"; readonly header: ResponseHeader }
   /** It has had no effect and never will. The conditions may be met or not. */
   | { readonly kind: "never" };
@@ -65,9 +70,16 @@ export type Decision =
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
   /** Which attempt of its operation this is: see `stepOptions`. Default: the first. */
   readonly attempts?: number;
-  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. After a minute the marker has expired: it is still unknown whether the transaction took effect, but it can't do so any more. */
+  /**
+   * How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default:
+   * 20,000. After a minute the marker has expired: it is still unknown whether the transaction took effect,
+   * but it can't do so any more.
+   */
   readonly resolveTimeoutMs?: number | undefined;
-  /** Called if the response is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
+  /**
+   * Called if the response is lost. Returns the signal that ends the search for the outcome. Default:
+   * `signal` ends that too.
+   */
   readonly unanswered?: () => AbortSignal;
 }
 
@@ -128,7 +140,8 @@ export async function commitWithKnownOutcome(
 }
 
 /**
- * Chooses a prefix where the user may write markers. The cluster doesn't tell which key it has refused, so markers are tried alone.
+ * Chooses a prefix where the user may write markers. The cluster doesn't tell which key it has refused, so
+ * markers are tried alone.
  *
  * @throws {AccessError} The marker was not at fault, or the user has no right to any prefix.
  */
@@ -143,13 +156,17 @@ async function moveMarkers(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  // The prefix holds the user's name, URI-encoded. That leaves these characters, which a shell would interpret.
+  // The prefix holds the user's name, URI-encoded. That leaves these characters, which a shell would
+  // interpret.
   const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
   const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);
 }
 
-/** Finds the outcome of a transaction whose response was lost. It first fences that transaction, so that it can't take effect later. */
+/**
+ * Finds the outcome of a transaction whose response was lost. It first fences that transaction, so that it
+ * can't take effect later.
+ */
 async function resolveUnknownOutcome(
   marker: Marker,
   attemptId: string,
@@ -192,7 +209,8 @@ async function resolveUnknownOutcome(
 }
 
 /**
- * Searches the history of a new marker. That it is missing proves nothing: the transaction may have written it, and another client may have deleted it since.
+ * Searches the history of a new marker. That it is missing proves nothing: the transaction may have written
+ * it, and another client may have deleted it since.
  *
  * @returns The revision at which the attempt wrote the marker, if it did.
  * @throws The history is compacted, or can't be read in time.
@@ -214,8 +232,8 @@ async function findInHistory(
 }
 
 /**
- * Returns the condition and the operations for a marker. Its key lies outside of all namespaces, so that it doesn't show up among the
- * caller's keys.
+ * Returns the condition and the operations for a marker. Its key lies outside of all namespaces, so that it
+ * doesn't show up among the caller's keys.
  */
 function markerOperations({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;

@@ -1,7 +1,9 @@
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { TransactOptions } from "./transact";
 
-/** One client whose random pauses are as long as they can be. It has won once, with a commit of about 10 ms. */
+/**
+ * One client whose random pauses are as long as they can be. It has won once, with a commit of about 10 ms.
+ */
 async function unluckyClient() {
   const bench = new RecipeBench();
   const setDelay = (ms: number): void =>

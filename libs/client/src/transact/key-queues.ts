@@ -20,7 +20,10 @@ interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   lastWriteAt: number;
-  /** The pipelining window: how many commits may be in flight behind the first. Each success adds one, so failures never waste more work than was useful. */
+  /**
+   * The pipelining window: how many commits may be in flight behind the first. Each success adds one, so
+   * failures never waste more work than was useful.
+   */
   window: number;
 }
 
@@ -29,7 +32,9 @@ const WINDOW_MAX = 128;
 /**
  * Per-key queues in which the transactions of one client wait for a key that they all want to change.
  *
- * The queues only save attempts: the cluster still compares what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
+ * The queues only save attempts: the cluster still compares what each call has read. So a call may always
+ * proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits
+ * to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
  */
 export class KeyQueues {
   readonly #queues = new Map<string, KeyQueue>();
@@ -67,7 +72,10 @@ export class KeyQueues {
     if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
   }
 
-  /** Lets the first of the calls that have read a key together run ahead, so that the others see whether it writes the key. */
+  /**
+   * Lets the first of the calls that have read a key together run ahead, so that the others see whether it
+   * writes the key.
+   */
   async letFirstReaderRun(key: string): Promise<void> {
     if (this.#justRead.has(key)) return new Promise((resolve) => this.scheduler.post(resolve));
     if (this.#justRead.size === 0) this.scheduler.post(() => this.#justRead.clear());
@@ -101,7 +109,10 @@ export class KeyQueues {
     else this.advance(key);
   }
 
-  /** Releases all calls that only wait to read a key. Otherwise readers would stay queued long after the last write. */
+  /**
+   * Releases all calls that only wait to read a key. Otherwise readers would stay queued long after the last
+   * write.
+   */
   dismissReaders(key: string): void {
     for (const waiter of [...(this.#queues.get(key)?.waiters ?? [])].reverse()) {
       if (!waiter.isReader) continue;
@@ -114,12 +125,18 @@ export class KeyQueues {
 export interface KeyTicketOptions {
   /** After this time the call stops waiting, and proceeds out of order. */
   readonly timeoutMs: number;
-  /** The upper bound of the total wait. `timeoutMs` restarts with each write of a call that is ahead of this one. */
+  /**
+   * The upper bound of the total wait. `timeoutMs` restarts with each write of a call that is ahead of this
+   * one.
+   */
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
   /** Called when the call has to wait for others. */
   readonly onWait: () => void;
-  /** Whether the function may run on the result of a commit that is still in flight. It runs again if that commit fails. */
+  /**
+   * Whether the function may run on the result of a commit that is still in flight. It runs again if that
+   * commit fails.
+   */
   readonly maySpeculate: boolean;
 }
 
@@ -176,7 +193,10 @@ export class KeyTicket implements Disposable {
     return undefined;
   }
 
-  /** Lets the next call in the queue of `key` run on the result of this call's commit. `undefined` means that the commit has failed. */
+  /**
+   * Lets the next call in the queue of `key` run on the result of this call's commit. `undefined` means that
+   * the commit has failed.
+   */
   setInFlightWrite(key: string, write: InFlightWrite | undefined): void {
     this.#waiter.inFlightWrite = write;
     this.#waiter.isReader = false;
@@ -256,7 +276,10 @@ export class KeyTicket implements Disposable {
   }
 }
 
-/** Returns the first waiter whose commit isn't in flight, with the write just before it. Returns `undefined` if the pipelining window is full. */
+/**
+ * Returns the first waiter whose commit isn't in flight, with the write just before it. Returns `undefined`
+ * if the pipelining window is full.
+ */
 function nextWaiter({
   waiters,
   window,

@@ -7,7 +7,10 @@ import { stepOptions } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
-/** A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost, it shows whether the transaction took effect. One transaction at a time uses it. */
+/**
+ * A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost,
+ * it shows whether the transaction took effect. One transaction at a time uses it.
+ */
 export interface Marker {
   readonly key: string;
   /** The beginning of the key. Reservations are kept there too. */
@@ -19,15 +22,23 @@ export interface Marker {
   revision: number;
 }
 
-/** The marker prefix of clients without a user, and of users who have no permission for a prefix of their own. */
+/**
+ * The marker prefix of clients without a user, and of users who have no permission for a prefix of their own.
+ */
 export const SHARED_PREFIX = "quorate/transactions/";
 /** Markers are deleted after this time. Their lease is never renewed. */
 const TTL_SECONDS = 60;
-/** The least lifetime that a marker must have left when a transaction gets it. Finding the transaction's outcome takes less. */
+/**
+ * The least lifetime that a marker must have left when a transaction gets it. Finding the transaction's
+ * outcome takes less.
+ */
 const LIFETIME_MS_MIN = 40_000;
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
 const GRANT_RETRY_MS = 10_000;
-/** How long after `keepReady` an idle client keeps a lease ready for its next marker. After that, it sends no more requests. */
+/**
+ * How long after `keepReady` an idle client keeps a lease ready for its next marker. After that, it sends no
+ * more requests.
+ */
 const KEEP_READY_MS = 600_000;
 /** A lease that is kept ready is refreshed this long before it would be too old to use. */
 const REFRESH_AHEAD_MS = 2000;
@@ -68,12 +79,17 @@ export class Markers {
     private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
 
-  /** A revision that the store had at most 20 s ago. `undefined` if the next transaction has to wait for a lease. */
+  /**
+   * A revision that the store had at most 20 s ago. `undefined` if the next transaction has to wait for a
+   * lease.
+   */
   get recentRevision(): number | undefined {
     return this.#usableMs < 0 ? undefined : this.#lease!.revision;
   }
 
-  /** Keeps a lease ready, so that the next transaction need not wait for a grant, even after an idle period. */
+  /**
+   * Keeps a lease ready, so that the next transaction need not wait for a grant, even after an idle period.
+   */
   keepReady(): void {
     this.#readyUntil = this.clock.now() + KEEP_READY_MS;
     if (this.#timer === undefined) this.#scheduleRefresh();
@@ -97,7 +113,10 @@ export class Markers {
     this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
-  /** Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the revision that is compared. */
+  /**
+   * Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the
+   * revision that is compared.
+   */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
     const probe = this.client()
@@ -156,7 +175,10 @@ export class Markers {
     });
   }
 
-  /** Refreshes the lease that is kept ready. One without markers is renewed and not replaced, because a renewal writes nothing to the Raft log. */
+  /**
+   * Refreshes the lease that is kept ready. One without markers is renewed and not replaced, because a
+   * renewal writes nothing to the Raft log.
+   */
   async #refreshLease(): Promise<void> {
     const lease = this.#lease;
     const sentAt = this.clock.now();
@@ -184,7 +206,8 @@ export class Markers {
         ...stepOptions(attempts),
         onHeader: (header) => (revision = header.revision),
       });
-      // Test the permission for the user's own prefix now. If a transaction were the first to try and its rejection were lost, nothing could tell its outcome.
+      // Test the permission for the user's own prefix now. If a transaction were the first to try and its
+      // rejection were lost, nothing could tell its outcome.
       const [userPrefix] = this.prefixes;
       if (userPrefix !== SHARED_PREFIX)
         this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));

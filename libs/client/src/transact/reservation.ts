@@ -18,9 +18,12 @@ export interface ReservationKeys {
 }
 
 /**
- * Prevents starvation: a call that keeps losing conflicts asks the calls of all clients of its user to wait for one attempt. Without it, a slow function would never win against fast ones.
+ * Prevents starvation: a call that keeps losing conflicts asks the calls of all clients of its user to wait
+ * for one attempt. Without it, a slow function would never win against fast ones.
  *
- * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its call waits that long. After that the call ignores it, so a client that dies with a reservation blocks nobody.
+ * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its
+ * call waits that long. After that the call ignores it, so a client that dies with a reservation blocks
+ * nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
@@ -62,7 +65,8 @@ export class Reservation {
   }
 
   /**
-   * Processes the response of a commit whose conditions failed. Returns how many milliseconds other calls have reserved.
+   * Processes the response of a commit whose conditions failed. Returns how many milliseconds other calls
+   * have reserved.
    *
    * @returns The milliseconds that other calls have asked for.
    */
@@ -83,7 +87,10 @@ export class Reservation {
   }
 }
 
-/** Returns the reservation keys for some keys. They are named by a hash, because users who may not read a key may read its reservation. */
+/**
+ * Returns the reservation keys for some keys. They are named by a hash, because users who may not read a key
+ * may read its reservation.
+ */
 function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;

@@ -1,10 +1,13 @@
 /**
- * Group commit: lets the adds or the finishes of a queue that are ready at the same moment share one transaction, and so one marker and one revision.
+ * Group commit: lets the adds or the finishes of a queue that are ready at the same moment share one
+ * transaction, and so one marker and one revision.
  *
- * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its one marker
- * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part is committed alone and gets its own response.
+ * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or
+ * not at all, and its one marker tells the outcome of each part. If a condition fails, or the cluster refuses
+ * it, each part is committed alone and gets its own response.
  *
- * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that of one part after the other.
+ * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that
+ * of one part after the other.
  */
 import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
@@ -21,12 +24,18 @@ import {
 } from "./commit-with-known-outcome";
 import { WRITES_MAX } from "./transaction-scope";
 
-/** An internal option that lets the first commit of a `transact` join a group commit. It is a symbol, so that applications can't set it. */
+/**
+ * An internal option that lets the first commit of a `transact` join a group commit. It is a symbol, so that
+ * applications can't set it.
+ */
 export const SHARING = Symbol("sharing");
 
 export interface Sharing {
   readonly commits: SharedCommits | undefined;
-  /** How many of the commit's conditions are on keys that only this call writes. A commit with more conditions is sent alone. */
+  /**
+   * How many of the commit's conditions are on keys that only this call writes. A commit with more conditions
+   * is sent alone.
+   */
   readonly ownConditionsMax: number;
 }
 
@@ -111,7 +120,11 @@ export class SharedCommits {
   }
 }
 
-/** Combines the abort signals of a group commit. The first aborted part ends the shared call, because only that shows whether the call was sent. If it was, the search for its outcome continues as long as one part waits. */
+/**
+ * Combines the abort signals of a group commit. The first aborted part ends the shared call, because only
+ * that shows whether the call was sent. If it was, the search for its outcome continues as long as one part
+ * waits.
+ */
 class SharedAborts implements Disposable {
   readonly #first = new AbortController();
   readonly #all = new AbortController();
@@ -145,7 +158,10 @@ class SharedAborts implements Disposable {
   };
 }
 
-/** Returns the error for the parts that were not aborted. To them, a call that another part cancelled with an unknown outcome is an outage. */
+/**
+ * Returns the error for the parts that were not aborted. To them, a call that another part cancelled with an
+ * unknown outcome is an outage.
+ */
 function errorForOtherParts(error: unknown, parts: readonly Part[]): unknown {
   const isAbort =
     error instanceof QuorateError &&

@@ -135,8 +135,9 @@ describe("calls of one client on a busy key", () => {
     expect(run).toHaveBeenCalledTimes(1);
   });
 
-  // Goal: serializability. Method: each call appends its name to the key's value, and returns what it has read. Other writers replace the
-  // value and recreate the key, so that versions repeat. Batches overtake each other, come late and lose their responses.
+  // Goal: serializability. Method: each call appends its name to the key's value, and returns what it has
+  // read. Other writers replace the value and recreate the key, so that versions repeat. Batches overtake
+  // each other, come late and lose their responses.
   it.each(times(SEEDS, (at) => at + 1))("each write on what they have read, once (seed %i)", async (seed) => {
     const [prng, bench] = [seededPrng(seed), new RecipeBench()];
     bench.network.faults.setEverywhere({ delayMs: { min: 1, max: randomPick(prng, [3, 40]) } });

@@ -1,9 +1,14 @@
 /**
  * Pipelines the commits on a hot key, so that calls don't wait for each other's responses.
  *
- * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else meanwhile. But the client knows what the predecessor writes. So the next function runs at once on a *speculative read* of the key, and its commit follows right behind.
+ * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else
+ * meanwhile. But the client knows what the predecessor writes. So the next function runs at once on a
+ * *speculative read* of the key, and its commit follows right behind.
  *
- * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's commit marker, which proves that the write has happened, and the key's version and create revision, which prove that no other write has followed. If the predecessor fails, or is overtaken, these conditions fail, and the function runs again.
+ * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's
+ * commit marker, which proves that the write has happened, and the key's version and create revision, which
+ * prove that no other write has followed. If the predecessor fails, or is overtaken, these conditions fail,
+ * and the function runs again.
  */
 import { copyBytes } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
@@ -43,10 +48,15 @@ export class InFlightWrite {
 /** A placeholder. No function sees this header, because its call ends with that of a real response. */
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
-/** The predicted state of a key after an in-flight write. One run of a function gets it in place of a read. */
+/**
+ * The predicted state of a key after an in-flight write. One run of a function gets it in place of a read.
+ */
 export class SpeculativeRead {
   readonly keyValue: KeyValue;
-  /** True if the function has asked for the key's revision before that was known. It got 0, and must run again. */
+  /**
+   * True if the function has asked for the key's revision before that was known. It got 0, and must run
+   * again.
+   */
   wasRevisionNeeded = false;
   /** The write's revision, if it was read back because the write's outcome was unknown. */
   readBackRevision: number | undefined;
@@ -70,7 +80,10 @@ export class SpeculativeRead {
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 
-  /** Returns the error that aborts a function whose speculation was wrong, at its next read. The call doesn't fail with it. */
+  /**
+   * Returns the error that aborts a function whose speculation was wrong, at its next read. The call doesn't
+   * fail with it.
+   */
   static abortError(): QuorateError {
     const message =
       "the key was read before the last change of it was committed, so the function will be called again";

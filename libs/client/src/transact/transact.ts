@@ -23,7 +23,10 @@ import {
 
 export const TRANSACT_OPTIONS = {
   ...GUARD_OPTIONS,
-  /** Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it on a busy key succeed, up to 5 minutes. */
+  /**
+   * Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it
+   * on a busy key succeed, up to 5 minutes.
+   */
   timeoutMs: MILLISECONDS,
   /** How often the function may be called. Default: as often as the time allows. */
   attemptsMax: POSITIVE_INTEGER,
@@ -47,9 +50,13 @@ const TIMEOUT_MS_MAX = 300_000;
 const KEYS_IN_ERROR_MAX = 3;
 
 /**
- * Calls `run`, and commits its writes if nothing that it has read has changed. Otherwise it calls `run` again.
+ * Calls `run`, and commits its writes if nothing that it has read has changed. Otherwise it calls `run`
+ * again.
  *
- * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and each runs on the result of the one before (speculative-read.ts). Calls of different clients back off, and one that keeps losing makes the others wait (reservation.ts).
+ * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see
+ * commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and
+ * each runs on the result of the one before (speculative-read.ts). Calls of different clients back off, and
+ * one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,

@@ -32,26 +32,42 @@ const TX_RANGE = new CallDeclaration(
 export const checkTxGetOptions = rejectOptions("tx.get");
 export const checkTxDeleteOptions = rejectOptions("tx.delete", TXN_PART_ADVICE);
 
-/** The handle through which the function of `transact` reads and writes. It is valid until the function has returned. */
+/**
+ * The handle through which the function of `transact` reads and writes. It is valid until the function has
+ * returned.
+ */
 export interface Transaction {
-  /** Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier writes. A value from such a write has 0 as its revisions and version. */
+  /**
+   * Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier
+   * writes. A value from such a write has 0 as its revisions and version.
+   */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
-   * Reads a range of keys, in their order. A string means exactly this key. Keys that others create in it are a conflict, too.
+   * Reads a range of keys, in their order. A string means exactly this key. Keys that others create in it are
+   * a conflict, too.
    *
-   * @param options.limit The most keys to return. Changes behind the last of them are no conflict. Default: no limit.
+   * @param options.limit The most keys to return. Changes behind the last of them are no conflict. Default:
+   *   no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
-  /** Writes a key when the function has returned. A key that the function has read keeps its TTL or its lease, unless the options say otherwise. */
+  /**
+   * Writes a key when the function has returned. A key that the function has read keeps its TTL or its lease,
+   * unless the options say otherwise.
+   */
   put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void;
   /** Deletes a key when the function has returned. */
   delete(key: Bytes): void;
 }
 
-/** Reads a range at a revision. A `revision` of 0 means the current one, and a `limit` of 0 means no limit. */
+/**
+ * Reads a range at a revision. A `revision` of 0 means the current one, and a `limit` of 0 means no limit.
+ */
 export type SnapshotRead = (range: KeyRange, revision: number, limit: number) => Promise<RangeResult>;
 
-/** A condition that the commit adds without a read. If it is a function, that is called each time the commit is sent. */
+/**
+ * A condition that the commit adds without a read. If it is a function, that is called each time the commit
+ * is sent.
+ */
 type Assumption = Condition | (() => Condition[]);
 
 interface Write {
@@ -69,11 +85,17 @@ export interface KeyHome {
   readonly keys: KeySpace;
 }
 
-/** The read set and the buffered writes of one attempt of a transaction. Its keys are absolute, so one transaction can span several namespaces. Each of them sees it through {@link in}. */
+/**
+ * The read set and the buffered writes of one attempt of a transaction. Its keys are absolute, so one
+ * transaction can span several namespaces. Each of them sees it through {@link in}.
+ */
 export class TransactionScope implements Transaction {
   /** The header of the first read. Its revision is that of all reads. */
   header: ResponseHeader | undefined;
-  /** True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the commit. */
+  /**
+   * True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the
+   * commit.
+   */
   hasExpiries = false;
   /** The client that has the connection. */
   readonly root: object;
@@ -166,7 +188,8 @@ export class TransactionScope implements Transaction {
     const keyCopy = toBytes(copyIfBytes(key), "key");
     const valueCopy = toBytes(copyIfBytes(value));
     const id = binaryString(keyCopy);
-    // A key that wasn't read gets a plain put, because finding its lease would need a round trip and the permission to read.
+    // A key that wasn't read gets a plain put, because finding its lease would need a round trip and the
+    // permission to read.
     const isLeaseKnown = this.#writes.has(id) || (this.#readSet.get(id)?.lease ?? 0n) !== 0n;
     const keepTtl = checked.keepTtl ?? (isLeaseKnown && keepsTtl(checked));
     const earlierWrite = keepTtl ? this.#writes.get(id) : undefined;
@@ -220,7 +243,10 @@ export class TransactionScope implements Transaction {
     this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
   }
 
-  /** Runs an asynchronous step of the function, and counts it as pending, so that a missing `await` is detected. */
+  /**
+   * Runs an asynchronous step of the function, and counts it as pending, so that a missing `await` is
+   * detected.
+   */
   async trackStep<T>(step: () => Promise<T>): Promise<T> {
     this.#assertActive();
     this.#pendingSteps += 1;
@@ -234,7 +260,8 @@ export class TransactionScope implements Transaction {
   /**
    * Called when the function has returned. Refuses reads and writes from now on.
    *
-   * @throws {QuorateError} FAILED_PRECONDITION: the function didn't await a step, after which it might have written more.
+   * @throws {QuorateError} FAILED_PRECONDITION: the function didn't await a step, after which it might have
+   *   written more.
    */
   finish(): void {
     this.end();
@@ -277,7 +304,10 @@ export class TransactionScope implements Transaction {
     return [...this.#writes.keys()];
   }
 
-  /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
+  /**
+   * Returns a key that the function has read and puts, before and after; `undefined` if it is missing at
+   * either time.
+   */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const id = binaryString(key);
     const before = this.#readSet.get(id);
@@ -340,7 +370,10 @@ export class TransactionScope implements Transaction {
     return this.#read(range, revision, limit);
   }
 
-  /** Throws if the transaction has ended. Otherwise a write in a promise that wasn't awaited would be lost silently. */
+  /**
+   * Throws if the transaction has ended. Otherwise a write in a promise that wasn't awaited would be lost
+   * silently.
+   */
   #assertActive(): void {
     if (!this.#hasEnded) return;
     const message = "the transaction has ended: its function must await everything that it starts";
@@ -348,7 +381,9 @@ export class TransactionScope implements Transaction {
   }
 }
 
-/** A transaction as a namespace sees it: it adds the prefix to keys, and strips it from those that it returns. */
+/**
+ * A transaction as a namespace sees it: it adds the prefix to keys, and strips it from those that it returns.
+ */
 class NamespaceView implements Transaction {
   constructor(
     readonly scope: TransactionScope,
@@ -381,7 +416,10 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
-  /** Removes the prefix from a key-value's key. It copies the getters without calling them, because a speculative read detects any access to its revision. */
+  /**
+   * Removes the prefix from a key-value's key. It copies the getters without calling them, because a
+   * speculative read detects any access to its revision.
+   */
   #stripPrefix(keyValue: KeyValue): KeyValue {
     const fields = Object.getOwnPropertyDescriptors(keyValue);
     const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
@@ -389,7 +427,10 @@ class NamespaceView implements Transaction {
   }
 }
 
-/** Marks a condition or operation as having an absolute key, so that the sending client doesn't add its namespace prefix. */
+/**
+ * Marks a condition or operation as having an absolute key, so that the sending client doesn't add its
+ * namespace prefix.
+ */
 export function withAbsoluteKey<T extends Condition | Operation>(step: T): T {
   return { ...step, isOutsideNamespace: true };
 }
@@ -413,9 +454,11 @@ function absoluteKey(tx: Transaction, key: Bytes): Bytes {
 }
 
 /**
- * Returns a view of a transaction in the namespace of a bucket or a queue, whichever namespace has started it.
+ * Returns a view of a transaction in the namespace of a bucket or a queue, whichever namespace has started
+ * it.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of another cluster or user.
+ * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of
+ *   another cluster or user.
  */
 export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction, what: string): Transaction {
   const scope = scopeOf(tx);
@@ -425,12 +468,17 @@ export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction,
   );
 }
 
-/** Runs an asynchronous step in a transaction. The transaction fails if its function doesn't await the step. */
+/**
+ * Runs an asynchronous step in a transaction. The transaction fails if its function doesn't await the step.
+ */
 export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
   return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
-/** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
+/**
+ * Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a
+ * read.
+ */
 export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
@@ -441,7 +489,10 @@ export function assume(tx: Transaction, condition: Assumption): void {
   );
 }
 
-/** The most writes of a caller's transaction. The cluster allows 128 operations by default, and one of them writes the commit marker. */
+/**
+ * The most writes of a caller's transaction. The cluster allows 128 operations by default, and one of them
+ * writes the commit marker.
+ */
 export const WRITES_MAX = 127;
 
 /** Returns whether a transaction may write so many more keys. */

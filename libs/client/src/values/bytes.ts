@@ -6,10 +6,12 @@ import { invalidArgument } from "../errors";
 export type Bytes = string | Uint8Array;
 
 /**
- * Returns the bytes of a key or value. At run time it also takes an ArrayBuffer, a DataView, and arrays of single bytes.
+ * Returns the bytes of a key or value. At run time it also takes an ArrayBuffer, a DataView, and arrays of
+ * single bytes.
  *
  * @param what Names the argument in errors.
- * @throws {QuorateError} INVALID_ARGUMENT: `value` is something else, which would be stored as an empty value.
+ * @throws {QuorateError} INVALID_ARGUMENT: `value` is something else, which would be stored as an empty
+ *   value.
  */
 export function toBytes(value: Bytes, what = "value"): Uint8Array {
   if (typeof value === "string") {
@@ -23,7 +25,10 @@ export function toBytes(value: Bytes, what = "value"): Uint8Array {
   throw invalidArgument(`Cannot use ${describeValue(value)} as ${what}: ${adviceFor(value, what)}`);
 }
 
-/** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
+/**
+ * Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes
+ * stays as it is.
+ */
 export function copyIfBytes(value: Bytes): Bytes {
   const bytes = asUint8Array(value);
   return bytes === undefined ? value : copyBytes(bytes);

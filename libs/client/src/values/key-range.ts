@@ -4,8 +4,8 @@ import { toBytes, describeValue, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument, type QuorateError } from "../errors";
 
 /**
- * The keys from `start` (included) to `end` (excluded), like etcd's `key` and `range_end`. Without `end`: only the key `start`.
- * The functions of this module copy the bytes, so the caller may reuse its buffers.
+ * The keys from `start` (included) to `end` (excluded), like etcd's `key` and `range_end`. Without `end`:
+ * only the key `start`. The functions of this module copy the bytes, so the caller may reuse its buffers.
  */
 export interface KeyRange {
   readonly start: Uint8Array;
@@ -16,9 +16,11 @@ export interface KeyRange {
 const UNBOUNDED = new Uint8Array([0]);
 
 /**
- * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in `get`.
+ * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in
+ * `get`.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a wildcard.
+ * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a
+ *   wildcard.
  */
 export function toKeyRange(range: Bytes | KeyRange): KeyRange {
   if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw looksLikePrefixError(range);
@@ -41,13 +43,17 @@ export function looksLikePrefixError(key: string): QuorateError {
   );
 }
 
-/** The start of a range that was built from an empty prefix or start. Only its object identity distinguishes it from the start of `everyKey()`. */
+/**
+ * The start of a range that was built from an empty prefix or start. Only its object identity distinguishes
+ * it from the start of `everyKey()`.
+ */
 const EMPTY_START = Uint8Array.of(0);
 
 /**
  * Like {@link toKeyRange}, for a call that must not affect more keys than intended.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an unset variable is.
+ * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an
+ *   unset variable is.
  */
 export function toExplicitRange(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
   const { start, end } = toKeyRange(range);
@@ -67,13 +73,20 @@ export function exactly(key: Bytes): KeyRange {
   return { start: toBytes(copyIfBytes(key), "key") };
 }
 
-/** Returns the range of all keys that start with `text`. An empty prefix means every key, but a delete or a grant refuses it. */
+/**
+ * Returns the range of all keys that start with `text`. An empty prefix means every key, but a delete or a
+ * grant refuses it.
+ */
 export function prefix(text: Bytes): KeyRange {
   const start = toBytes(copyIfBytes(text), "prefix");
   return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED };
 }
 
-/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no end, but a delete or a grant refuses the empty one. */
+/**
+ * Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end`
+ * comes after `start`. As in etcd, an empty `end` or a zero byte means no end, but a delete or a grant
+ * refuses the empty one.
+ */
 export function between(start: Bytes, end: Bytes): KeyRange {
   return { start: copyBound(start, "start"), end: copyBound(end, "end") };
 }
@@ -88,7 +101,10 @@ export function everyKey(): KeyRange {
   return { start: UNBOUNDED, end: UNBOUNDED };
 }
 
-/** Whether the `end` of a range stands for no upper bound. To etcd, an empty one means the same as a zero byte. */
+/**
+ * Whether the `end` of a range stands for no upper bound. To etcd, an empty one means the same as a zero
+ * byte.
+ */
 export function isUnbounded(end: Uint8Array): boolean {
   return end.length === 0 || (end.length === 1 && end[0] === 0);
 }

@@ -11,7 +11,8 @@ export interface KeyValueFields {
   readonly lease: bigint;
 }
 
-// These getters are own properties of each object, because `{ ...keyValue }` skips the getters of a class. They decode only when they are read.
+// These getters are own properties of each object, because `{ ...keyValue }` skips the getters of a class.
+// They decode only when they are read.
 export const KEY_TEXT_GETTER: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
@@ -33,7 +34,10 @@ export class KeyValue implements KeyValueFields {
   readonly value: Uint8Array;
   /** The revision of the put that created the key. */
   readonly createRevision: number;
-  /** The revision of the put that wrote this version. Compare it in a transaction to change the key only if it is unchanged. */
+  /**
+   * The revision of the put that wrote this version. Compare it in a transaction to change the key only if it
+   * is unchanged.
+   */
   readonly modRevision: number;
   /** The number of puts since the key was created. */
   readonly version: number;

@@ -13,8 +13,8 @@ import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
 /**
- * The header of a response. `memberId` is the member that the gateway represents, or else the leader: another member may have
- * answered. In the results of a transaction's operations, all fields but the revision are 0.
+ * The header of a response. `memberId` is the member that the gateway represents, or else the leader: another
+ * member may have answered. In the results of a transaction's operations, all fields but the revision are 0.
  */
 export interface ResponseHeader {
   readonly clusterId: bigint;
@@ -89,15 +89,19 @@ export interface MemberStatus {
   readonly errors: readonly string[];
   /** The ids, in hex, of the members that this one reaches without a broker. `undefined`: none. */
   readonly directPeers?: readonly string[];
-  /** What this voter knows about the object of the witness, such as "open" or "claimed". `undefined`: there is no witness. */
+  /**
+   * What this voter knows about the object of the witness, such as "open" or "claimed". `undefined`: there is
+   * no witness.
+   */
   readonly witness?: string;
 }
 
 /** An active alarm. */
 export interface Alarm {
   /**
-   * NOSPACE: the quota is used up, so writes that need space are refused. CORRUPT: the data of a member is corrupt. All changes
-   * are refused if no majority of sound members is left, or if the corrupt member is unknown.
+   * NOSPACE: the quota is used up, so writes that need space are refused. CORRUPT: the data of a member is
+   * corrupt. All changes are refused if no majority of sound members is left, or if the corrupt member is
+   * unknown.
    */
   readonly type: "NOSPACE" | "CORRUPT";
   /** The member with the problem, or 0 if it is unknown. */

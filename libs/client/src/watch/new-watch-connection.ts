@@ -62,7 +62,10 @@ export function newWatchConnection(ports: WatchPorts, listener: WatchListener): 
   return span === undefined ? connect(ports, listener) : connectInSpan(span, ports, listener);
 }
 
-/** Opens a stream inside a span, which ends with the first response. Watchers that replace the first ones later are not in its trace. */
+/**
+ * Opens a stream inside a span, which ends with the first response. Watchers that replace the first ones
+ * later are not in its trace.
+ */
 function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
   let headers: Headers | undefined = { traceparent: span.traceparent };
   const stream = connect(ports, {
@@ -117,7 +120,8 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // After a move to another broker, a new subject makes the stream reopen at once. Its old fan-out is probably unreachable from there.
+        // After a move to another broker, a new subject makes the stream reopen at once. Its old fan-out is
+        // probably unreachable from there.
         const moves =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
         return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}${moves}`;

@@ -1,11 +1,13 @@
 /**
  * Notices that the store behind a watch has been replaced, as by a restore.
  *
- * A watch continues at a revision. In a restored store that revision means something else, or lies in the future: the watch would stay
- * silent for a while, and then deliver changes to a state that its reader has never seen.
+ * A watch continues at a revision. In a restored store that revision means something else, or lies in the
+ * future: the watch would stay silent for a while, and then deliver changes to a state that its reader has
+ * never seen.
  *
- * Another cluster id or `lineageMark` (the nonce of the cluster's lineage) shows the restore at once. If both are the same, or the store has no mark, only
- * a lower revision shows it. A fan-out that lags has a lower revision too, so the leader is asked if that lasts.
+ * Another cluster id or `lineageMark` (the nonce of the cluster's lineage) shows the restore at once. If both
+ * are the same, or the store has no mark, only a lower revision shows it. A fan-out that lags has a lower
+ * revision too, so the leader is asked if that lasts.
  */
 import type { Clock } from "@quorate/base";
 import type { WatchOrigin } from "@quorate/protocol";
@@ -13,7 +15,10 @@ import type { ResponseHeader } from "../values/results";
 
 /** What a client and all its watches know of the store. */
 export class KnownStore {
-  /** The cluster id and revision of the last response. That revision need not be the newest, but the store has reached it. */
+  /**
+   * The cluster id and revision of the last response. That revision need not be the newest, but the store has
+   * reached it.
+   */
   last: Pick<ResponseHeader, "clusterId" | "revision"> | undefined;
   /** The read that isn't sent yet, so that more watches can share it. */
   #unsentRead: Promise<number> | undefined;
@@ -53,7 +58,10 @@ export class RestoreCheck {
     private readonly restored: (revision: number) => void,
   ) {}
 
-  /** Called for each new watcher. Its start revision may lie in the future by mistake, so it counts only up to the revision that this client has seen. */
+  /**
+   * Called for each new watcher. Its start revision may lie in the future by mistake, so it counts only up to
+   * the revision that this client has seen.
+   */
   watchesFrom(next: number): void {
     const { last } = this.store;
     if (next === 0 || last === undefined) return;
@@ -86,7 +94,10 @@ export class RestoreCheck {
     return true;
   }
 
-  /** Reads the leader's revision to tell a restore from a lagging fan-out. After a failure, the next heartbeat retries. */
+  /**
+   * Reads the leader's revision to tell a restore from a lagging fan-out. After a failure, the next heartbeat
+   * retries.
+   */
   #checkWithLeader(origin: WatchOrigin): void {
     const reached = this.#highestRevision;
     this.#isChecking = true;

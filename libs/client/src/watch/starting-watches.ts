@@ -13,8 +13,9 @@ export interface StartingWatch {
 const START_WAIT_MS = 200;
 
 /**
- * Makes sure that a watch sees the writes which its client makes afterwards. A write waits for the watches before it. If one is slow to
- * start, the write doesn't depend on the fan-out: the client reads the revision of the store, and the watch begins there.
+ * Makes sure that a watch sees the writes which its client makes afterwards. A write waits for the watches
+ * before it. If one is slow to start, the write doesn't depend on the fan-out: the client reads the revision
+ * of the store, and the watch begins there.
  */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
@@ -31,7 +32,10 @@ export class StartingWatches {
     void watch.settled.then(() => this.#watches.delete(watch));
   }
 
-  /** Returns what a write must wait for, if anything. The promise rejects if the store's revision can't be read. */
+  /**
+   * Returns what a write must wait for, if anything. The promise rejects if the store's revision can't be
+   * read.
+   */
   beforeWrite(): Promise<void> | undefined {
     if (this.#watches.size === 0) return this.#ready;
     const watches = [...this.#watches];

@@ -158,7 +158,8 @@ describe("QuorateClient.watch", () => {
     await bench.settled(watch.started);
     const prng = seededPrng(7);
     const expected: number[] = [];
-    // 21 events fill the stream. The fan-out of this bench reads no history, so the rest must fit into its memory.
+    // 21 events fill the stream. The fan-out of this bench reads no history, so the rest must fit into its
+    // memory.
     for (let at = 0; at < 36; at += 1) {
       const key = randomPick(prng, [`a/${at}`, `c/${at}`]);
       const { revision } = await bench.settled(writer.put(key, "x".repeat(50_000)));

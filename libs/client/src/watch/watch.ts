@@ -30,7 +30,11 @@ import {
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
-  /** The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. A revision beyond the store's next one is rejected. Default: new events, which include all later writes of this client. */
+  /**
+   * The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. A
+   * revision beyond the store's next one is rejected. Default: new events, which include all later writes of
+   * this client.
+   */
   fromRevision: REVISION,
   /** Adds the previous key-value to each event. */
   previous: BOOLEAN,
@@ -48,7 +52,10 @@ const WATCH = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
 export interface WatchEvent extends Traced {
   readonly type: "put" | "delete";
   readonly revision: number;
-  /** The `fromRevision` that misses nothing after this event. In the middle of a transaction, it repeats that transaction's events. */
+  /**
+   * The `fromRevision` that misses nothing after this event. In the middle of a transaction, it repeats that
+   * transaction's events.
+   */
   readonly resumeRevision: number;
   /** The new key-value. For a deleted key, only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
@@ -58,17 +65,26 @@ export interface WatchEvent extends Traced {
   readonly previous: KeyValue | undefined;
 }
 
-/** The next events were compacted, or the store was restored from a backup. Read the keys again and watch from that revision. */
+/**
+ * The next events were compacted, or the store was restored from a backup. Read the keys again and watch from
+ * that revision.
+ */
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
   /** The same name as in the error of a read at a compacted revision. */
   readonly failure = "compacted";
 
-  /** Set if the store was restored or replaced. Events that the watch has delivered may be undone, and revisions may have gone back. */
+  /**
+   * Set if the store was restored or replaced. Events that the watch has delivered may be undone, and
+   * revisions may have gone back.
+   */
   declare readonly isRestored?: true;
 
-  /** @param compactRevision The oldest revision that can be watched. After a restore, the next one of the new store. */
+  /**
+   * @param compactRevision The oldest revision that can be watched. After a restore, the next one of the new
+   *   store.
+   */
   constructor(
     readonly compactRevision: number,
     isRestored = false,
@@ -100,15 +116,16 @@ interface Delivery {
 }
 
 /**
- * The events of a watch: `for await (const event of watch)`. Only one loop can use it. Every event comes once and in order,
- * also after lost connections. While the loop is busy, 1 MiB of events waits here and the rest in the store.
+ * The events of a watch: `for await (const event of watch)`. Only one loop can use it. Every event comes once
+ * and in order, also after lost connections. While the loop is busy, 1 MiB of events waits here and the rest
+ * in the store.
  */
 export class Watch
   implements AsyncIterable<WatchEvent>, AsyncIterator<WatchEvent, undefined>, AsyncDisposable
 {
   /**
-   * Resolves when the watch is active, with the last revision before it. It never resolves if the watch ends earlier, and rejects
-   * if it couldn't begin.
+   * Resolves when the watch is active, with the last revision before it. It never resolves if the watch ends
+   * earlier, and rejects if it couldn't begin.
    */
   readonly started: Promise<number>;
   #connection: WatchStream;
@@ -164,12 +181,19 @@ export class Watch
     return this;
   }
 
-  /** Returns the next event. Await each call before the next one. @throws {WatchCompactedError} */
+  /**
+   * Returns the next event. Await each call before the next one.
+   *
+   * @throws {WatchCompactedError}
+   */
   next(): Promise<IteratorResult<WatchEvent, undefined>> {
     return this.#reader.next();
   }
 
-  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
+  /**
+   * Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch
+   * ends. If the handler throws, the watch ends.
+   */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
   forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);
@@ -209,7 +233,10 @@ export class Watch
     return connection;
   }
 
-  /** Fails the watch if it starts at a future revision. It would otherwise deliver nothing, and skip all changes before that revision. A fan-out may lag, so the leader is asked. */
+  /**
+   * Fails the watch if it starts at a future revision. It would otherwise deliver nothing, and skip all
+   * changes before that revision. A fan-out may lag, so the leader is asked.
+   */
   async #rejectFutureRevision(next: number): Promise<void> {
     const { store, clock } = this.dependencies;
     if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;

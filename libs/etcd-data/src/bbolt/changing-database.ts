@@ -11,7 +11,10 @@ class ConcurrentCommitError extends Error {}
 /**
  * Reads, without a lock, a bbolt database that a running etcd may change.
  *
- * bbolt is copy-on-write: neither the newest transaction nor the next one overwrites a page of the newest. So if the meta pages are unchanged after a page was read, that page belongs to the transaction at which reading began. A defragmentation or a leader's snapshot replaces the whole file, and leaves the open one as it was.
+ * bbolt is copy-on-write: neither the newest transaction nor the next one overwrites a page of the newest. So
+ * if the meta pages are unchanged after a page was read, that page belongs to the transaction at which
+ * reading began. A defragmentation or a leader's snapshot replaces the whole file, and leaves the open one as
+ * it was.
  */
 export class ChangingDatabase implements Disposable {
   #current:
@@ -21,8 +24,9 @@ export class ChangingDatabase implements Disposable {
   constructor(readonly path: string) {}
 
   /**
-   * Calls `use` with the newest transaction. If etcd commits meanwhile, a read in `use` throws, and `use` is called again with another
-   * reader. What it has read until then is right for the earlier transaction, so it may go on from there.
+   * Calls `use` with the newest transaction. If etcd commits meanwhile, a read in `use` throws, and `use` is
+   * called again with another reader. What it has read until then is right for the earlier transaction, so it
+   * may go on from there.
    *
    * @throws {CorruptDatabaseError}
    */

@@ -6,7 +6,10 @@ import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, toDa
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
-  /** The largest page that is read into memory, including its overflow pages. A larger one counts as corruption. */
+  /**
+   * The largest page that is read into memory, including its overflow pages. A larger one counts as
+   * corruption.
+   */
   readonly largestPageBytes: number;
 }
 
@@ -17,15 +20,18 @@ export interface Row {
 
 /** The maximum depth of a tree. Even 2^48 pages with only two children per branch need no more levels. */
 const DEPTH_MAX = 48;
-/** The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row isn't much larger than its request. */
+/**
+ * The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row
+ * isn't much larger than its request.
+ */
 const LARGEST_PAGE_BYTES = 256 * 1024 * 1024;
 
 /** How many branch pages are cached, so that looking up a key reads only its leaf. */
 const CACHED_BRANCHES_MAX = 8192;
 
 /**
- * Reads a bbolt database. Keeps only some branch pages and one leaf in memory, whatever the size of the file. Any
- * corruption ends in a {@link CorruptDatabaseError}, never in an endless loop.
+ * Reads a bbolt database. Keeps only some branch pages and one leaf in memory, whatever the size of the file.
+ * Any corruption ends in a {@link CorruptDatabaseError}, never in an endless loop.
  */
 export class DatabaseReader {
   readonly meta: Meta;
@@ -68,7 +74,8 @@ export class BucketReader {
   constructor(private readonly treeRoot: Root) {}
 
   /**
-   * The rows from the key `from` on, ordered by key. Their bytes are views into a page that was read for them.
+   * The rows from the key `from` on, ordered by key. Their bytes are views into a page that was read for
+   * them.
    *
    * @throws {CorruptDatabaseError}
    */

@@ -16,7 +16,9 @@ export interface DatabaseWriterOptions {
 }
 
 export interface DatabaseWriterDependencies {
-  /** Called with the pages in order, except the first two, which come last. The receiver may keep the bytes. */
+  /**
+   * Called with the pages in order, except the first two, which come last. The receiver may keep the bytes.
+   */
   readonly write: (offset: number, bytes: Uint8Array) => void;
 }
 
@@ -26,9 +28,9 @@ const PAGE_BYTES = 4096;
 const FIRST_PAGE = 2;
 
 /**
- * Writes a bbolt database in one pass, with only a few pages in memory: one bucket after another, the rows of each
- * ordered by key. The file has no free pages. It becomes a valid database only when {@link end} has written the first
- * two pages.
+ * Writes a bbolt database in one pass, with only a few pages in memory: one bucket after another, the rows of
+ * each ordered by key. The file has no free pages. It becomes a valid database only when {@link end} has
+ * written the first two pages.
  */
 export class DatabaseWriter {
   readonly #pageBytes: number;
@@ -52,7 +54,10 @@ export class DatabaseWriter {
     this.#currentBucket = { name: text, tree: this.#createTreeWriter() };
   }
 
-  /** Adds a row to the current bucket. Keys must ascend. The bytes must not change until their page is written. */
+  /**
+   * Adds a row to the current bucket. Keys must ascend. The bytes must not change until their page is
+   * written.
+   */
   put(key: Uint8Array, value: Uint8Array): void {
     invariant(this.#currentBucket !== undefined, "rows are in a bucket");
     this.#currentBucket.tree.put(key, value);

@@ -28,14 +28,19 @@ interface Level {
   pages: number;
 }
 
-/** A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same. */
+/**
+ * A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same.
+ */
 const BRANCH_ELEMENTS_MIN = 4;
-/** The largest fraction of a leaf that may stay unused. A leaf grows by overflow pages until it wastes no more than this. Otherwise rows of a little more than a page would double the file. */
+/**
+ * The largest fraction of a leaf that may stay unused. A leaf grows by overflow pages until it wastes no more
+ * than this. Otherwise rows of a little more than a page would double the file.
+ */
 const UNUSED_FRACTION_MAX = 1 / 12;
 
 /**
- * Writes a tree from rows that are ordered by key. Leaves are written when they are full, and so are the branches
- * above them. So only one page per level is kept in memory, and no page is changed later.
+ * Writes a tree from rows that are ordered by key. Leaves are written when they are full, and so are the
+ * branches above them. So only one page per level is kept in memory, and no page is changed later.
  */
 export class TreeWriter {
   readonly #levels: Level[] = [];
@@ -79,7 +84,10 @@ export class TreeWriter {
     level.bytes += bytes;
   }
 
-  /** Writes the level's full page, and adds it to the level above. A branch retains its last element, so that its next page doesn't end up with a single child. */
+  /**
+   * Writes the level's full page, and adds it to the level above. A branch retains its last element, so that
+   * its next page doesn't end up with a single child.
+   */
   #spill(height: number, level: Level): void {
     const retainedCount = height > 0 ? 1 : 0;
     if (retainedCount > 0 && level.elements.length < BRANCH_ELEMENTS_MIN) return;

@@ -1,6 +1,6 @@
 /**
- * Reads `length` bytes of a file from `offset` on, or fewer at the end of the file. The returned bytes must not change
- * later.
+ * Reads `length` bytes of a file from `offset` on, or fewer at the end of the file. The returned bytes must
+ * not change later.
  */
 export type ReadAt = (offset: number, length: number) => Uint8Array;
 

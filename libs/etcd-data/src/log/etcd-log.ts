@@ -28,7 +28,10 @@ export interface LoggedEntry extends EtcdEntryId {
     /** A request that changes no keys, leases, alarms, users or roles. */
     | { readonly kind: "other"; readonly request: Exclude<LoggedRequest, { readonly data: Uint8Array }> }
     | { readonly kind: "attributes"; readonly data: Uint8Array }
-    /** A change of keys, leases, alarms, users or roles. Only its location is stored, because all changes together may not fit into memory. `EtcdLog.changes` reads it again. */
+    /**
+     * A change of keys, leases, alarms, users or roles. Only its location is stored, because all changes
+     * together may not fit into memory. `EtcdLog.changes` reads it again.
+     */
     | { readonly kind: "change"; readonly location: EntryLocation };
 }
 
@@ -40,19 +43,28 @@ export interface EntryLocation {
   readonly length: number;
 }
 
-/** A resume point in etcd's WAL: a committed entry at which reading can begin later, and what a reader needs from the log before it. It can be stored as JSON. */
+/**
+ * A resume point in etcd's WAL: a committed entry at which reading can begin later, and what a reader needs
+ * from the log before it. It can be stored as JSON.
+ */
 export interface LogBookmark {
   readonly index: number;
   readonly file: string;
   readonly frame: number;
   readonly checksum: number;
-  /** The last committed entry, with the checksum before it. A different log has a different checksum there, which shows that the bookmark doesn't belong to it. */
+  /**
+   * The last committed entry, with the checksum before it. A different log has a different checksum there,
+   * which shows that the bookmark doesn't belong to it.
+   */
   readonly witness: EtcdEntryId & { readonly checksum: number };
   readonly memberId: string;
   readonly clusterId: string;
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /** The entries between `outlineAfter` and `index` that `EtcdLog.outline` returns (membership and etcd 2 requests), in Base64. */
+  /**
+   * The entries between `outlineAfter` and `index` that `EtcdLog.outline` returns (membership and etcd 2
+   * requests), in Base64.
+   */
   readonly outline: readonly string[];
   readonly outlineAfter: number;
 }
@@ -60,7 +72,10 @@ export interface LogBookmark {
 export interface BookmarkRequest {
   /** The bookmark is at this entry or before it, unless the log begins later. */
   readonly index: number;
-  /** How much further back the bookmark is placed, as far as the log was read. The limit that is reached first applies. */
+  /**
+   * How much further back the bookmark is placed, as far as the log was read. The limit that is reached first
+   * applies.
+   */
   readonly margin: { readonly entries: number; readonly bytes: number };
   /** The lowest index that will later be passed to `EtcdLog.outline`. */
   readonly outlineAfter: number;
@@ -80,14 +95,17 @@ const BOOKMARK_SNAPSHOTS_MAX = 100;
 const LOG_FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
-/** Whether this is the name of a WAL file. The directory also contains files that etcd preallocates, and copies of corrupt ones. */
+/**
+ * Whether this is the name of a WAL file. The directory also contains files that etcd preallocates, and
+ * copies of corrupt ones.
+ */
 export function isLogFileName(name: string): boolean {
   return LOG_FILE_NAME.test(name);
 }
 
 /**
- * The log (WAL) of an etcd member, as the member would read it at its next start. Later records replace earlier entries with the same
- * index, as a new leader does it.
+ * The log (WAL) of an etcd member, as the member would read it at its next start. Later records replace
+ * earlier entries with the same index, as a new leader does it.
  */
 export class EtcdLog {
   readonly memberId: bigint;
@@ -150,7 +168,8 @@ export class EtcdLog {
   }
 
   /**
-   * Returns the outline of the log after `index`: the entries that are neither empty nor data changes. These are the entries about members, and the requests of the etcd 2 API.
+   * Returns the outline of the log after `index`: the entries that are neither empty nor data changes. These
+   * are the entries about members, and the requests of the etcd 2 API.
    *
    * @throws {CorruptLogError} Entries are missing.
    */
@@ -199,7 +218,10 @@ export class EtcdLog {
     };
   }
 
-  /** Reads the requests of `entries` again, in order, with one file in memory at a time. An entry that is not a change yields empty data. */
+  /**
+   * Reads the requests of `entries` again, in order, with one file in memory at a time. An entry that is not
+   * a change yields empty data.
+   */
   *changes(entries: readonly LoggedEntry[]): Generator<EtcdEntryId & { readonly data: Uint8Array }> {
     let openFile: { readonly file: number; readonly start: number; readonly bytes: Uint8Array } | undefined;
     for (const { term, index, content } of entries) {
@@ -302,7 +324,10 @@ function addRecord(
   }
 }
 
-/** Records a snapshot. A snapshot of the member's own state leaves the entries as they are. A snapshot that a leader sent replaces the log. */
+/**
+ * Records a snapshot. A snapshot of the member's own state leaves the entries as they are. A snapshot that a
+ * leader sent replaces the log.
+ */
 function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
   contents.snapshots.push(snapshot);
   const first = contents.entries[0];

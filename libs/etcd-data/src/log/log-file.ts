@@ -43,14 +43,21 @@ export interface LogFileOptions {
   readonly name: string;
   /** Only the last file may end in a torn record: etcd synced everything before it. */
   readonly isLast: boolean;
-  /** The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is taken as it is. */
+  /**
+   * The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is
+   * taken as it is.
+   */
   readonly checksum: number | undefined;
-  /** The offset in the file of the frame with which the given bytes begin. `checksum` is then the checksum before that frame. The default is 0. */
+  /**
+   * The offset in the file of the frame with which the given bytes begin. `checksum` is then the checksum
+   * before that frame. The default is 0.
+   */
   readonly start?: number;
 }
 
 /**
- * Reads the records of one file. A torn record at the end of the last file ends it, as after a crash: etcd had not acknowledged it.
+ * Reads the records of one file. A torn record at the end of the last file ends it, as after a crash: etcd
+ * had not acknowledged it.
  *
  * @returns The checksum at the end of the file.
  * @throws {CorruptLogError}
@@ -101,7 +108,8 @@ export function* logRecords(
 }
 
 /**
- * Returns the offset at which a frame ends, or `undefined` if the zeros after the last frame begin at `offset`.
+ * Returns the offset at which a frame ends, or `undefined` if the zeros after the last frame begin at
+ * `offset`.
  *
  * @returns `undefined` if the zeros behind the last frame begin at `offset`.
  */
@@ -129,8 +137,8 @@ function tryDecodeRecord(
 }
 
 /**
- * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those that were not written
- * as they were allocated. Any other difference is corruption.
+ * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those
+ * that were not written as they were allocated. Any other difference is corruption.
  */
 function hasEmptySector(
   file: Uint8Array,

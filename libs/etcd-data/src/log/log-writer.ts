@@ -4,7 +4,10 @@ import { LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-file";
 /** A protobuf field: its number and its value. A numeric value is written as a varint. */
 export type MessageField = readonly [number: number, value: number | bigint | Uint8Array];
 
-/** Encodes a protobuf message by hand. The generated code has only decoders, to keep it small, because every member loads it. */
+/**
+ * Encodes a protobuf message by hand. The generated code has only decoders, to keep it small, because every
+ * member loads it.
+ */
 export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
   return Buffer.concat(
     fields.flatMap(([number, value]) =>

@@ -3,7 +3,10 @@ import { Reader } from "protobufjs/minimal";
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-/** A request in a log entry of etcd: `etcdserverpb.InternalRaftRequest`, or `etcdserverpb.Request` of the API of etcd 2. */
+/**
+ * A request in a log entry of etcd: `etcdserverpb.InternalRaftRequest`, or `etcdserverpb.Request` of the API
+ * of etcd 2.
+ */
 export type LoggedRequest =
   /** `data` is the encoded request of the client. */
   | { readonly kind: ChangeKind; readonly data: Uint8Array }
@@ -60,7 +63,10 @@ const CHANGE_KINDS = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/** The methods of the etcd 2 API. An etcd 2 request has one of these strings in the field where an `InternalRaftRequest` has a nested message. */
+/**
+ * The methods of the etcd 2 API. An etcd 2 request has one of these strings in the field where an
+ * `InternalRaftRequest` has a nested message.
+ */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
 /**

@@ -1,7 +1,8 @@
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-// The messages of raftpb, walpb and snappb that etcd stores in its log and its snapshot files. Byte fields are views.
+// The messages of raftpb, walpb and snappb that etcd stores in its log and its snapshot files. Byte fields
+// are views.
 
 /** The position of a log entry. Logs are compared by term first, and then by index. */
 export interface EtcdEntryId {
@@ -21,7 +22,10 @@ export interface EtcdConfigurationChange {
   readonly context: Uint8Array;
 }
 
-/** The entry type of configuration changes with several members at once (`EntryConfChangeV2`), which etcd never writes. */
+/**
+ * The entry type of configuration changes with several members at once (`EntryConfChangeV2`), which etcd
+ * never writes.
+ */
 const ENTRY_CONFIGURATION_V2 = 2;
 const CONFIGURATION_CHANGE_KINDS = ["add-voter", "remove", "update", "add-learner"] as const;
 

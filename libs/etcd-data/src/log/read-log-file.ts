@@ -4,10 +4,14 @@ import { frameEnd, LENGTH_BYTES } from "./log-file";
 
 const BLOCK_BYTES = 1024 * 1024;
 
-/** Reads a file of the log from the frame at `offset` on. Most of the zeros behind the last frame are left out. */
+/**
+ * Reads a file of the log from the frame at `offset` on. Most of the zeros behind the last frame are left
+ * out.
+ */
 export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
-  // The buffer has the size of the whole file, but the operating system commits only the pages that are written.
+  // The buffer has the size of the whole file, but the operating system commits only the pages that are
+  // written.
   const bytes = new Uint8Array(Math.max(file.size - offset, 0));
   const view = toDataView(bytes);
   let bytesRead = 0;

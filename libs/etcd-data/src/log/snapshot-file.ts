@@ -4,7 +4,10 @@ import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
 import { toEntryId, type EtcdEntryId } from "./raft-messages";
 
-/** A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys are in the database. */
+/**
+ * A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys
+ * are in the database.
+ */
 export interface EtcdSnapshotFile {
   /** The term and index of the last entry that the snapshot covers. */
   readonly at: EtcdEntryId;

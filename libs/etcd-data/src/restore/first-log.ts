@@ -31,7 +31,10 @@ export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
   return { term: 1, index: members.length };
 }
 
-/** Builds the initial WAL file and snapshot file of a restored member, which list the members (etcd: etcdutl/snapshot/v3_snapshot.go). */
+/**
+ * Builds the initial WAL file and snapshot file of a restored member, which list the members (etcd:
+ * etcdutl/snapshot/v3_snapshot.go).
+ */
 export function firstLog(cluster: RestoredCluster): {
   readonly log: NamedFile;
   readonly snapshot: NamedFile;

@@ -8,7 +8,10 @@ import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
 
 export interface RestoreRequest extends RestoredCluster {
-  /** The amount that is added to the revision. All history before the new revision then counts as compacted. 0 changes neither. */
+  /**
+   * The amount that is added to the revision. All history before the new revision then counts as compacted. 0
+   * changes neither.
+   */
   readonly revisionBump: number;
 }
 

@@ -1,9 +1,14 @@
 /**
- * The stale marker: a text that is written into an etcd database when Quorate takes it over. Such a file lacks every later write, but runbooks suggest it as a backup.
+ * The stale marker: a text that is written into an etcd database when Quorate takes it over. Such a file
+ * lacks every later write, but runbooks suggest it as a backup.
  *
- * The marker must be part of every copy, and survive etcd's own `etcdutl snapshot restore`. And etcd must still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies at least a mebibyte after the last one. A restore copies the whole file and adds only a few pages. The unused remainder of a meta page would not do, because every commit clears it.
+ * The marker must be part of every copy, and survive etcd's own `etcdutl snapshot restore`. And etcd must
+ * still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies
+ * at least a mebibyte after the last one. A restore copies the whole file and adds only a few pages. The
+ * unused remainder of a meta page would not do, because every commit clears it.
  *
- * An etcd that runs on the file again leaves the marker there until it needs the space. So the marker includes the transaction and the revision at which it was written.
+ * An etcd that runs on the file again leaves the marker there until it needs the space. So the marker
+ * includes the transaction and the revision at which it was written.
  */
 import { equalBytes, readUint64, utf8, writeUint64 } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
@@ -12,7 +17,10 @@ import { EtcdHistory, readEtcdRevisions } from "../rows/etcd-rows";
 
 const MARKER_TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
 const MEBIBYTE = 1024 * 1024;
-/** The size of the marker. It is a multiple of 512, because otherwise the file's size could look like that of a snapshot with a digest. */
+/**
+ * The size of the marker. It is a multiple of 512, because otherwise the file's size could look like that of
+ * a snapshot with a digest.
+ */
 const MARKER_BYTES = 4096;
 
 /**

@@ -106,7 +106,8 @@ export class EtcdHistory {
   }
 
   /**
-   * Returns the selected keys as they were at a revision, in key order. It holds their names in memory, but only one value at a time.
+   * Returns the selected keys as they were at a revision, in key order. It holds their names in memory, but
+   * only one value at a time.
    *
    * @param revision Must not be compacted.
    */

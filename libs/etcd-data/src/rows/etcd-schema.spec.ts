@@ -43,7 +43,8 @@ describe("leases", () => {
     expect(() => decodeLeaseRow(Uint8Array.of(8))).toThrow(CorruptDatabaseError);
     expect(() => decodeLeaseRow(Uint8Array.of(10, 1, 0))).toThrow(CorruptDatabaseError);
     expect(() => decodeLeaseRow(new Uint8Array(20).fill(0x88))).toThrow(CorruptDatabaseError);
-    expect(() => decodeLeaseRow(new Uint8Array(1026).fill(8))).toThrow(CorruptDatabaseError); // the field `id` five hundred times
+    // The field `id` five hundred times.
+    expect(() => decodeLeaseRow(new Uint8Array(1026).fill(8))).toThrow(CorruptDatabaseError);
   });
 
   it("have their ids as keys, including negative ones", () => {

@@ -15,7 +15,10 @@ export const EtcdBucket = {
   AUTH_ROLES: utf8("authRoles"),
 } as const;
 
-/** Quorate's quotas, which etcd ignores. A key is a number of 8 bytes, and a value is a `QuotaCommand` that sets one. */
+/**
+ * Quorate's quotas, which etcd ignores. A key is a number of 8 bytes, and a value is a `QuotaCommand` that
+ * sets one.
+ */
 export const QUOTA_BUCKET = utf8("quorateQuotas");
 
 /** Keys of the bucket `meta`. */
@@ -30,7 +33,10 @@ export const EtcdMeta = {
   FINISHED_COMPACTION: utf8("finishedCompactRev"),
 } as const;
 
-/** The size of the SHA-256 digest that follows the database in a snapshot. The file's size shows whether there is one. */
+/**
+ * The size of the SHA-256 digest that follows the database in a snapshot. The file's size shows whether there
+ * is one.
+ */
 export const SNAPSHOT_DIGEST_BYTES = 32;
 const BLOCK_BYTES = 512;
 

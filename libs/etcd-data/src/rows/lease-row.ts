@@ -37,7 +37,8 @@ export function encodeLeaseRow(lease: EtcdLease): Uint8Array {
 }
 
 /**
- * Decodes a value of the bucket `lease`. Unknown fields are skipped if they are varints, like all fields that leases ever had.
+ * Decodes a value of the bucket `lease`. Unknown fields are skipped if they are varints, like all fields that
+ * leases ever had.
  *
  * @throws {CorruptDatabaseError}
  */

@@ -12,8 +12,8 @@ const SEPARATOR = 0x5f; // "_"
 const TOMBSTONE = 0x74; // "t"
 
 /**
- * A key of the bucket `key`: main revision (8 bytes, big endian), "_", sub revision (8 bytes). A "t" follows for a
- * delete.
+ * A key of the bucket `key`: main revision (8 bytes, big endian), "_", sub revision (8 bytes). A "t" follows
+ * for a delete.
  */
 export function revisionKey({ main, sub, isTombstone }: EtcdRevision): Uint8Array {
   const key = new Uint8Array(REVISION_BYTES + (isTombstone ? 1 : 0));

@@ -37,11 +37,11 @@ export interface EtcdSnapshotOptions {
 const PENDING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Converts the rows of a member's state to etcd's database. The columns must come in the order `meta` (which has the compact
- * revision), `lease`, `latest`, `history`, `event`.
+ * Converts the rows of a member's state to etcd's database. The columns must come in the order `meta` (which
+ * has the compact revision), `lease`, `latest`, `history`, `event`.
  *
- * etcd stores changes by revision. Changes after the compaction have that order already. Older versions are stored by key and
- * without sub revisions, so {@link RetainedVersionWriter} sorts them.
+ * etcd stores changes by revision. Changes after the compaction have that order already. Older versions are
+ * stored by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;

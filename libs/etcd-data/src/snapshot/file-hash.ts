@@ -12,7 +12,9 @@ export interface FileHash {
 }
 
 /**
- * Computes the HashKV that an etcd with this database would return. The hash covers the changes after the compact revision, and those earlier changes that are still current at the hashed revision. The names of all keys are kept in memory.
+ * Computes the HashKV that an etcd with this database would return. The hash covers the changes after the
+ * compact revision, and those earlier changes that are still current at the hashed revision. The names of all
+ * keys are kept in memory.
  *
  * @param upTo The revision to hash. 0 means the newest revision.
  * @throws {CorruptDatabaseError | DecodeError}

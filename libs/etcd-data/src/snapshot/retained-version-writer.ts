@@ -4,13 +4,15 @@ import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
 /**
- * Writes the versions that compaction retains (those readable at the compact revision) as etcd stores them: by revision, and numbered by key within each revision.
+ * Writes the versions that compaction retains (those readable at the compact revision) as etcd stores them:
+ * by revision, and numbered by key within each revision.
  *
  * ```text
  *   add(version) …      addValue(kv) …      end()
  * ```
  *
- * The versions arrive in key order, so they are sorted. Their large values arrive afterwards in revision order, so they need no sorting, and only the values of one revision are buffered.
+ * The versions arrive in key order, so they are sorted. Their large values arrive afterwards in revision
+ * order, so they need no sorting, and only the values of one revision are buffered.
  */
 export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;
@@ -26,7 +28,10 @@ export class RetainedVersionWriter implements AsyncDisposable {
     options: VersionSorterOptions,
     private readonly output: {
       readonly put: (key: Uint8Array, value: Uint8Array) => void;
-      /** Flushes the output if much is buffered. It is called between rows, so that they don't pile up in memory. */
+      /**
+       * Flushes the output if much is buffered. It is called between rows, so that they don't pile up in
+       * memory.
+       */
       readonly flushIfFull: () => Promise<void>;
     },
   ) {
@@ -36,7 +41,8 @@ export class RetainedVersionWriter implements AsyncDisposable {
   /** Adds a version. Call {@link spillIfFull} regularly, to bound the memory. */
   add(version: StoredVersion): void {
     const { modRevision: main, key, value } = version;
-    // Empty bytes stand for a large value that arrives later. This is unambiguous, because no encoded change is empty.
+    // Empty bytes stand for a large value that arrives later. This is unambiguous, because no encoded change
+    // is empty.
     const change =
       value instanceof UnreadValue
         ? EMPTY_BYTES

@@ -11,8 +11,8 @@ interface Region {
 }
 
 /**
- * A temporary file for data that is too large for memory. It is unlinked while open, so the space is freed even if the process
- * crashes.
+ * A temporary file for data that is too large for memory. It is unlinked while open, so the space is freed
+ * even if the process crashes.
  */
 export class SpoolFile implements AsyncDisposable {
   readonly #pending: Region[] = [];

@@ -33,8 +33,8 @@ const BATCH_VERSIONS = 512;
 const BATCH_BYTES = 512 * 1024;
 
 /**
- * Sorts versions by revision, then by key. It writes sorted runs to disk and merges them, so it can sort more versions than fit
- * into memory.
+ * Sorts versions by revision, then by key. It writes sorted runs to disk and merges them, so it can sort more
+ * versions than fit into memory.
  */
 export class VersionSorter implements AsyncDisposable {
   #versions: SortedVersion[] = [];
@@ -108,7 +108,11 @@ export class VersionSorter implements AsyncDisposable {
 /** A sorted run. `head` is its next version, or `undefined` at the end. */
 interface SortedRun {
   readonly head: SortedVersion | undefined;
-  /** Moves to the next version. @returns false if `refill` must be called for it. */
+  /**
+   * Moves to the next version.
+   *
+   * @returns false if `refill` must be called for it.
+   */
   advance(): boolean;
   refill(): Promise<void>;
 }

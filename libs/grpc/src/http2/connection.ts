@@ -37,13 +37,15 @@ export interface Http2ConnectionOptions {
   /** Bytes that a client may send on all streams together before they are read. It is at least 64 KiB. */
   readonly connectionWindowBytes: number;
   /**
-   * Limits frames that cost the server more than the client: resets, settings, pings, empty data. A client above it is
-   * disconnected.
+   * Limits frames that cost the server more than the client: resets, settings, pings, empty data. A client
+   * above it is disconnected.
    */
   readonly resets: RateLimitOptions;
   /** Requests that a client may have open at once. More are refused, and the client may repeat them. */
   readonly streamsMax: number;
-  /** How long the first settings, or the headers of a request, may take once they have begun, in milliseconds. */
+  /**
+   * How long the first settings, or the headers of a request, may take once they have begun, in milliseconds.
+   */
   readonly headersMs: number;
 }
 
@@ -53,11 +55,13 @@ export interface Http2ConnectionDependencies {
   readonly chunks: ChunkPool;
 }
 
-/** How long new requests are still accepted after `close`, unless the client acknowledges the GOAWAY earlier. */
+/**
+ * How long new requests are still accepted after `close`, unless the client acknowledges the GOAWAY earlier.
+ */
 const GOAWAY_GRACE_MS = 500;
 /**
- * The time between a response and the reset of a request that isn't complete. Some clients, such as curl 7.88, lose a response that arrives
- * together with the reset.
+ * The time between a response and the reset of a request that isn't complete. Some clients, such as curl
+ * 7.88, lose a response that arrives together with the reset.
  */
 const RESET_DELAY_MS = 50;
 /** How long running requests have after `closeSoon`. */
@@ -66,11 +70,12 @@ const CONTINUE = { ":status": 100 };
 const EMPTY = Buffer.alloc(0);
 
 /**
- * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. It needs much less CPU time
- * than Node's `ServerHttp2Session`, see `http2.bench.ts`.
+ * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. It needs much less
+ * CPU time than Node's `ServerHttp2Session`, see `http2.bench.ts`.
  *
- * Events: "stream" with an {@link Http2Stream} and its headers, "ping" with the payload, "limit" with the {@link Http2Limit} that the
- * client has reached, "bug" with an exception that has ended the connection, "close".
+ * Events: "stream" with an {@link Http2Stream} and its headers, "ping" with the payload, "limit" with the
+ * {@link Http2Limit} that the client has reached, "bug" with an exception that has ended the connection,
+ * "close".
  */
 export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
@@ -177,8 +182,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /**
-   * Asks the client for no more requests, and closes the connection when the open streams have ended. Requests that the client sent before
-   * it knew are still served (RFC 9113, section 6.8).
+   * Asks the client for no more requests, and closes the connection when the open streams have ended.
+   * Requests that the client sent before it knew are still served (RFC 9113, section 6.8).
    */
   close(): void {
     if (this.#isClosing || this.#graceTimer !== undefined) return;
@@ -193,13 +198,20 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.ping(end);
   }
 
-  /** Tells the client that its later streams are ignored. @param code One of RFC 9113, section 7. */
+  /**
+   * Tells the client that its later streams are ignored.
+   *
+   * @param code One of RFC 9113, section 7.
+   */
   goaway(code: number, reason: Uint8Array = EMPTY): void {
     this.#isClosing = true;
     this.#sendGoaway(this.#lastStreamId, code, reason);
   }
 
-  /** Aborts all streams and closes the connection. Frames already written are still sent if the socket takes them at once. */
+  /**
+   * Aborts all streams and closes the connection. Frames already written are still sent if the socket takes
+   * them at once.
+   */
   destroy(): void {
     if (this.#isClosed) return;
     this.#output.flush();
@@ -282,7 +294,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#forceCloseTimer ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
   }
 
-  /** Resets a stream whose response is complete, because the rest of its request isn't needed (RFC 9113, section 8.1). */
+  /**
+   * Resets a stream whose response is complete, because the rest of its request isn't needed (RFC 9113,
+   * section 8.1).
+   */
   #resetAfterResponse(id: number): void {
     this.#endedEarly.add(id);
     this.dependencies.clock.setTimer(RESET_DELAY_MS, () => {
@@ -350,7 +365,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.destroy();
   }
 
-  /** Starts or stops the timer that disconnects a client which begins to send headers, or its first settings, and doesn't finish. */
+  /**
+   * Starts or stops the timer that disconnects a client which begins to send headers, or its first settings,
+   * and doesn't finish.
+   */
   #updateHeadersTimer(): void {
     const { isAwaitingHeaders, completed } = this.#reader;
     if (isAwaitingHeaders && this.#headersTimer !== undefined && completed === this.#framesAtTimerStart)
@@ -435,7 +453,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     else if ((roles & Role.EXPECT) !== 0) this.#sendContinue(stream, headers);
   }
 
-  /** Refuses a stream above the limit. The client may repeat the request, because the application hasn't seen it (RFC 9113, section 8.7). */
+  /**
+   * Refuses a stream above the limit. The client may repeat the request, because the application hasn't seen
+   * it (RFC 9113, section 8.7).
+   */
   #refuseStream(stream: Http2Stream): void {
     this.emit("limit", "streams" satisfies Http2Limit);
     this.#failStream(stream, ErrorCode.REFUSED_STREAM);
@@ -494,7 +515,9 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.reset(code);
   }
 
-  /** Malformed requests are a stream error, and the client should see a status, too (RFC 9113, section 8.1.1). */
+  /**
+   * Malformed requests are a stream error, and the client should see a status, too (RFC 9113, section 8.1.1).
+   */
   #refuseMalformed(stream: Http2Stream): void {
     if (!stream.headersSent) stream.respond({ ":status": BAD_REQUEST });
     this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
@@ -585,7 +608,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 }
 
-/** Counts received bytes against `content-length`. @returns False if they are too many, or too few at the end. */
+/**
+ * Counts received bytes against `content-length`.
+ *
+ * @returns False if they are too many, or too few at the end.
+ */
 function matchesContentLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
   if (stream.contentLeft === undefined) return true;
   stream.contentLeft -= bytes;

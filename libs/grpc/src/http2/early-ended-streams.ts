@@ -2,8 +2,8 @@
 const REMEMBERED_MAX = 1000;
 
 /**
- * The streams that this side ended before the client had. The client may have sent frames for them before it knew, which are ignored
- * (RFC 9113, section 5.1, "closed"). On other closed streams they are errors.
+ * The streams that this side ended before the client had. The client may have sent frames for them before it
+ * knew, which are ignored (RFC 9113, section 5.1, "closed"). On other closed streams they are errors.
  */
 export class EarlyEndedStreams {
   readonly #ids = new Set<number>();

@@ -1,7 +1,10 @@
 import { ConnectionError } from "./errors";
 import { ErrorCode, Flag, FRAME_BYTES, FRAME_HEAD_BYTES, FrameType, PREFACE, STREAM_MAX } from "./frames";
 
-/** Handles the frames of a client. Their format is valid; whether they fit the state of their stream is for the handler to check. */
+/**
+ * Handles the frames of a client. Their format is valid; whether they fit the state of their stream is for
+ * the handler to check.
+ */
 export interface FrameHandler {
   /** @param bytes The length of the payload with its padding, which counts for flow control. */
   data(stream: number, data: Buffer, bytes: number, isEnd: boolean): void;
@@ -35,7 +38,10 @@ const FORMATS: readonly FrameFormat[] = [
 ];
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
-/** The size limit of the encoded headers of one request, in all their frames. It is more than the decoder accepts, so that most clients get an error response. */
+/**
+ * The size limit of the encoded headers of one request, in all their frames. It is more than the decoder
+ * accepts, so that most clients get an error response.
+ */
 const BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 
@@ -63,7 +69,10 @@ export class FrameReader {
     return this.#completedFrames;
   }
 
-  /** True while the client has yet to send the rest of its headers, or its first settings. The rest of a body doesn't count. */
+  /**
+   * True while the client has yet to send the rest of its headers, or its first settings. The rest of a body
+   * doesn't count.
+   */
   get isAwaitingHeaders(): boolean {
     const received = this.#received;
     const isPartial = received.length >= FRAME_HEAD_BYTES && received[3] !== FrameType.DATA;

@@ -7,7 +7,10 @@ export type WriteCallback = (error?: Error | null) => void;
 
 /** DATA frames wait while the socket buffers more than this. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
-/** A client with this many unread bytes is disconnected. Only DATA frames wait for the client, so the other frames could pile up without a limit. */
+/**
+ * A client with this many unread bytes is disconnected. Only DATA frames wait for the client, so the other
+ * frames could pile up without a limit.
+ */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 /** Larger payloads get a write of their own, which is cheaper than copying them. */
 const COPIED_BYTES_MAX = 4 * 1024;
@@ -39,13 +42,15 @@ export class Http2FrameWriter {
   }
 
   /**
-   * @param sent Called when the socket has written the payload and everything before it, so the memory may be reused. Without
-   * it, a payload of up to 4 KiB is copied and may be reused at once; a larger one must never change.
+   * @param sent Called when the socket has written the payload and everything before it, so the memory may be
+   *   reused. Without it, a payload of up to 4 KiB is copied and may be reused at once; a larger one must
+   *   never change.
    */
   frame(type: number, flags: number, stream: number, payload: Uint8Array, sent?: WriteCallback): void {
     if (!this.#isFlushDue) process.nextTick(this.#flushDue);
     this.#isFlushDue = true;
-    // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a real write after them.
+    // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a
+    // real write after them.
     const isCopied = payload.length <= COPIED_BYTES_MAX && sent === undefined;
     const chunk = this.#chunkWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
     writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, stream);
@@ -93,7 +98,8 @@ export class Http2FrameWriter {
     const used = chunk.subarray(0, this.#usedBytes);
     this.#chunk = undefined;
     this.#usedBytes = 0;
-    // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for each.
+    // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for
+    // each.
     if (used.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(used), undefined);
       return this.chunks.release(chunk);

@@ -85,8 +85,9 @@ export function uint32s(...values: readonly number[]): Buffer {
 }
 
 /**
- * Tells a client why its connection isn't served, and ends it. No SETTINGS come first: a gRPC client that has got them takes the connection
- * for a good one, and would connect again at once. Without them it waits longer after each attempt.
+ * Tells a client why its connection isn't served, and ends it. No SETTINGS come first: a gRPC client that has
+ * got them takes the connection for a good one, and would connect again at once. Without them it waits longer
+ * after each attempt.
  */
 export function refuseConnection(socket: Duplex, reason: string): void {
   const payload = Buffer.concat([uint32s(0, ErrorCode.ENHANCE_YOUR_CALM), Buffer.from(reason)]);

@@ -5,7 +5,10 @@ import { FIELD_OVERHEAD_BYTES, HeaderTable } from "./header-table";
 
 /** The default size of the dynamic table. This server never changes it. */
 const TABLE_BYTES = 4096;
-/** The limit of all names and values of a request, as in Node. Each field counts 32 bytes more (RFC 9113, section 6.5.2). */
+/**
+ * The limit of all names and values of a request, as in Node. Each field counts 32 bytes more (RFC 9113,
+ * section 6.5.2).
+ */
 export const LIST_BYTES_MAX = 64 * 1024;
 /** Longer integers exceed every limit here, so they are refused. */
 const INTEGER_BYTES_MAX = 4;
@@ -18,8 +21,8 @@ const INTEGER_BYTES_MAX = 4;
 export type HeaderFault = "undecodable" | "malformed" | "too-large";
 
 /**
- * Decodes the headers of one connection (HPACK, RFC 7541). A block can refer to earlier ones, so every block must be decoded,
- * also that of a refused stream.
+ * Decodes the headers of one connection (HPACK, RFC 7541). A block can refer to earlier ones, so every block
+ * must be decoded, also that of a refused stream.
  */
 export class HeaderDecoder {
   readonly #table = new HeaderTable(TABLE_BYTES);

@@ -7,8 +7,8 @@ const LITERAL_FIELD = 0;
 const LENGTH_MASK = 0x7f;
 
 /**
- * Sets the dynamic table to 0 bytes. Sent once, before the first header block: a client may allow any size later without a response to
- * that (RFC 7541, section 4.2).
+ * Sets the dynamic table to 0 bytes. Sent once, before the first header block: a client may allow any size
+ * later without a response to that (RFC 7541, section 4.2).
  */
 export const NO_TABLE = Buffer.of(0x20);
 
@@ -16,8 +16,8 @@ export const NO_TABLE = Buffer.of(0x20);
 const blocks = new WeakMap<OutgoingHttpHeaders, Buffer>();
 
 /**
- * Encodes headers without the dynamic table (HPACK, RFC 7541, section 6.2.2), so that the result can be cached. Leaves out fields that
- * HTTP/2 forbids, such as `connection`.
+ * Encodes headers without the dynamic table (HPACK, RFC 7541, section 6.2.2), so that the result can be
+ * cached. Leaves out fields that HTTP/2 forbids, such as `connection`.
  *
  * @param headers Must not be changed afterwards.
  */
@@ -40,7 +40,10 @@ function encodeBlock(headers: OutgoingHttpHeaders): Buffer {
   return Buffer.from(bytes);
 }
 
-/** Makes a header value valid. Clients refuse responses with line breaks in a value, or with spaces at its ends (RFC 9113, section 8.2.1). */
+/**
+ * Makes a header value valid. Clients refuse responses with line breaks in a value, or with spaces at its
+ * ends (RFC 9113, section 8.2.1).
+ */
 function sanitizeValue(value: string): string {
   return value.replace(/[\0\r\n]/g, " ").replace(/^[ \t]+|[ \t]+$/g, "");
 }

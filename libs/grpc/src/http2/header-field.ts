@@ -1,4 +1,7 @@
-/** Bit flags that say what a header field means to the connection. The flags of all fields in a block are combined with "|". */
+/**
+ * Bit flags that say what a header field means to the connection. The flags of all fields in a block are
+ * combined with "|".
+ */
 export const Role = {
   METHOD: 1,
   SCHEME: 2,

@@ -1,4 +1,7 @@
-/** The code length of each byte in bits (RFC 7541, appendix B). The code is canonical, so the lengths define it. */
+/**
+ * The code length of each byte in bits (RFC 7541, appendix B). The code is canonical, so the lengths define
+ * it.
+ */
 const LENGTHS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28,
   28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7,

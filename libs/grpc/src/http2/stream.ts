@@ -33,13 +33,17 @@ const QUEUED_BYTES_MAX = 16 * 1024;
 
 /**
  * A request and its response. It has the events "data", "end", "close", "drain" and "wantTrailers" of Node's
- * `ServerHttp2Stream`, with one difference: "data" is emitted at once, so add listeners in the "stream" event.
+ * `ServerHttp2Stream`, with one difference: "data" is emitted at once, so add listeners in the "stream"
+ * event.
  */
 export class Http2Stream extends EventEmitter {
   headersSent = false;
   /** True after the response has ended or either side has reset the stream. */
   closed = false;
-  /** Bytes that may still be sent. A changed setting of the client can make it negative (RFC 9113, section 6.9.2). */
+  /**
+   * Bytes that may still be sent. A changed setting of the client can make it negative (RFC 9113, section
+   * 6.9.2).
+   */
   sendWindow: number;
   /** Bytes that the client may still send. */
   receiveWindow: number;
@@ -47,7 +51,10 @@ export class Http2Stream extends EventEmitter {
   consumedBytes = 0;
   /** The bytes that are still to come, according to the request's `content-length`. */
   contentLeft: number | undefined = undefined;
-  /** While it is true, the client gets no WINDOW_UPDATE for this stream, although its bytes are read. Other streams go on. */
+  /**
+   * While it is true, the client gets no WINDOW_UPDATE for this stream, although its bytes are read. Other
+   * streams go on.
+   */
   isWindowFrozen = false;
   /** True for HEAD: the response has no body. */
   isHead = false;
@@ -88,7 +95,10 @@ export class Http2Stream extends EventEmitter {
     return this.#clientHasEnded;
   }
 
-  /** Sends the headers of the response. With `endStream` they are the whole response. No-op on a closed stream. */
+  /**
+   * Sends the headers of the response. With `endStream` they are the whole response. No-op on a closed
+   * stream.
+   */
   respond(headers: OutgoingHttpHeaders, { endStream = false }: { endStream?: boolean } = {}): void {
     if (this.closed) return;
     this.headersSent = true;
@@ -106,7 +116,8 @@ export class Http2Stream extends EventEmitter {
   /**
    * Sends a part of the body, which is dropped in the response to a HEAD request.
    *
-   * @param sent Called when the memory of `bytes` may be reused. If it gets an error, the socket may still read that memory.
+   * @param sent Called when the memory of `bytes` may be reused. If it gets an error, the socket may still
+   *   read that memory.
    * @returns false if the caller should wait for "drain".
    */
   write(bytes: Uint8Array, sent?: WriteCallback): boolean {
@@ -117,8 +128,8 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Ends the response once everything is sent: "wantTrailers" listeners must call `sendTrailers`. Without a listener it ends at
-   * once.
+   * Ends the response once everything is sent: "wantTrailers" listeners must call `sendTrailers`. Without a
+   * listener it ends at once.
    */
   end(last?: Uint8Array): void {
     if (last !== undefined) this.#push(last, undefined);
@@ -131,8 +142,8 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Makes the stream emit empty data first when it resumes. A reader that has kept some messages can then handle them, while later frames
-   * stay here and keep the client's window closed.
+   * Makes the stream emit empty data first when it resumes. A reader that has kept some messages can then
+   * handle them, while later frames stay here and keep the client's window closed.
    */
   callAgainOnResume(): void {
     this.#received.unshift(Buffer.alloc(0));
@@ -155,7 +166,11 @@ export class Http2Stream extends EventEmitter {
     if (!this.closed && !this.#clientHasEnded) this.connection.growWindow(this, bytes);
   }
 
-  /** Breaks off the request and its response. No-op on a closed stream. @param code One of RFC 9113, section 7. */
+  /**
+   * Breaks off the request and its response. No-op on a closed stream.
+   *
+   * @param code One of RFC 9113, section 7.
+   */
   reset(code: number): void {
     if (this.closed) return;
     this.connection.sendReset(this, code);

@@ -18,7 +18,10 @@ export function synchronousCheck(name: string, findFault: () => string | undefin
   return { name, run: (done) => done(findFault()) };
 }
 
-/** A readiness check that fails once the process begins to shut down. The process still serves for a while, so that load balancers can move clients to other processes first. */
+/**
+ * A readiness check that fails once the process begins to shut down. The process still serves for a while, so
+ * that load balancers can move clients to other processes first.
+ */
 export class ShutdownState {
   #isStopping = false;
 

@@ -10,7 +10,8 @@ export type Probe = "livez" | "readyz";
 export type GetRoute = readonly [path: string, handler: HttpHandler];
 
 /**
- * Returns the route of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a route for each of its checks.
+ * Returns the route of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a route for each of its
+ * checks.
  *
  * @param checks In the order in which they are shown. A probe without checks always succeeds.
  */
@@ -29,7 +30,8 @@ export function probeRoutes(
 /**
  * Returns the route of etcd's older endpoint `/health`.
  *
- * @param checkHealth Checks the health for one request, and calls `report` with the reason for a failure, if any.
+ * @param checkHealth Checks the health for one request, and calls `report` with the reason for a failure, if
+ *   any.
  */
 export function healthRoute(
   registry: MetricRegistry,
@@ -107,7 +109,10 @@ function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry)
   };
 }
 
-/** Returns the handler of a probe. As in etcd, it ignores unknown names in `?exclude=`, so that one probe URL works with several versions. */
+/**
+ * Returns the handler of a probe. As in etcd, it ignores unknown names in `?exclude=`, so that one probe URL
+ * works with several versions.
+ */
 function probeHandler(checks: readonly HealthCheck[]): HttpHandler {
   return (request, response) => {
     const query = queryOf(request);

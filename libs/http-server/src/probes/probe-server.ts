@@ -14,7 +14,10 @@ import { createGetRouter } from "../get-router";
 import { healthRoute, probeRoutes, runHealthChecks } from "./probe-routes";
 
 export interface ProbeServerOptions {
-  /** Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves nothing. */
+  /**
+   * Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves
+   * nothing.
+   */
   readonly urls: readonly string[];
   /** The TLS settings for the `https://` addresses. */
   readonly tls?: TlsOptions | undefined;
@@ -32,7 +35,9 @@ export interface ProbeServerDependencies {
   readonly ready: readonly HealthCheck[];
   /** The checks of `/livez`, for faults that only a restart can fix. Default: none. */
   readonly live?: readonly HealthCheck[];
-  /** The registry that `/metrics` serves. The server adds the process metrics to it. Default: a new registry. */
+  /**
+   * The registry that `/metrics` serves. The server adds the process metrics to it. Default: a new registry.
+   */
   readonly registry?: MetricRegistry;
   /** Logs refused TLS clients and reloaded certificates. */
   readonly logger?: TlsDependencies["logger"];
@@ -43,8 +48,9 @@ const TIMEOUTS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
 const CONNECTIONS_MAX = 256;
 
 /**
- * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP. `/livez` fails only for
- * faults that a restart can fix. The same metrics are exported by OTLP, also if the server has no address.
+ * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP.
+ * `/livez` fails only for faults that a restart can fix. The same metrics are exported by OTLP, also if the
+ * server has no address.
  */
 export class ProbeServer implements AsyncDisposable {
   readonly #listeners: Server[] = [];
@@ -60,7 +66,8 @@ export class ProbeServer implements AsyncDisposable {
     this.#http = createHttp1Server(TIMEOUTS, (request, response) =>
       handler(request, response, "encrypted" in request.socket),
     );
-    // This HTTP server never listens itself: it is handed its sockets. But Node tracks connections only after the event "listening", and without tracking it could neither time them out nor close them.
+    // This HTTP server never listens itself: it is handed its sockets. But Node tracks connections only after
+    // the event "listening", and without tracking it could neither time them out nor close them.
     this.#http.emit("listening");
     const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
     if (tls !== undefined)
@@ -103,7 +110,10 @@ export class ProbeServer implements AsyncDisposable {
     return server;
   }
 
-  /** The ports that the server listens on. Where a URL has port 0, this is the port that the system has chosen. */
+  /**
+   * The ports that the server listens on. Where a URL has port 0, this is the port that the system has
+   * chosen.
+   */
   get ports(): readonly number[] {
     return this.#listeners.map((listener) => (listener.address() as AddressInfo).port);
   }

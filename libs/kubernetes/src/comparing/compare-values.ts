@@ -10,7 +10,10 @@ import { withoutNoise } from "./noise";
 import { findWriter, type WriterOptions } from "./writer";
 
 export interface CompareOptions extends DisplayOptions, WriterOptions {
-  /** Also shows changes that count as noise: leases, events, `status`, and bookkeeping such as `managedFields`. */
+  /**
+   * Also shows changes that count as noise: leases, events, `status`, and bookkeeping such as
+   * `managedFields`.
+   */
   readonly showNoise?: boolean | undefined;
 }
 
@@ -67,7 +70,8 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const all = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
   const shown = options.showNoise ? all : withoutNoise(all);
   const secrets = options.showSecrets ? [] : secretPaths([before, after]);
-  // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from any writer.
+  // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from
+  // any writer.
   const mayHaveOtherWriter =
     options.spansWrites === true && shown.some((difference) => difference.after === undefined);
   return {
@@ -89,7 +93,10 @@ function overlaps({ path }: JsonDifference, other: PropertyPath): boolean {
   return other.every((name, index) => index >= path.length || path[index] === name);
 }
 
-/** Compares two texts as JSON if both parse, and otherwise as plain text. JSON that differs only in its formatting is also compared as text. */
+/**
+ * Compares two texts as JSON if both parse, and otherwise as plain text. JSON that differs only in its
+ * formatting is also compared as text.
+ */
 function compareTexts(before: string, after: string): JsonDifference[] {
   const oldJson = /^\s*[[{]/.test(before) ? parseJson(before) : undefined;
   const newJson = /^\s*[[{]/.test(after) ? parseJson(after) : undefined;

@@ -20,7 +20,10 @@ export interface KeyWrite {
 /** A write of a key, described for display. */
 export interface Change extends Comparison {
   readonly action: "created" | "modified" | "deleted";
-  /** What was changed: an object such as `Deployment shop/api`, or else the key. Control characters are escaped. */
+  /**
+   * What was changed: an object such as `Deployment shop/api`, or else the key. Control characters are
+   * escaped.
+   */
   readonly subject: string;
   /** The kind of noise, if the whole change is noise. Never set with `showNoise`. */
   readonly noise: Noise | undefined;
@@ -58,7 +61,8 @@ function compare(
 
 function formatSubject(key: string, parsed: RegistryKey | undefined, kind: string | undefined): string {
   if (parsed === undefined) return key;
-  // The API server's internal records, such as `/registry/ranges/serviceips`, are identified only by their key.
+  // The API server's internal records, such as `/registry/ranges/serviceips`, are identified only by their
+  // key.
   const isKnownResource = parsed.group !== undefined || builtInKindOf(parsed) !== undefined;
   if (!isKnownResource && (kind === undefined || parsed.namespace === undefined)) return key;
   const type = kind ?? [parsed.resource, parsed.group].filter(Boolean).join(".");

@@ -12,7 +12,10 @@ export interface Difference {
   readonly after?: Json;
   /** True if the values belong to a Secret. They are then left out. */
   readonly isHidden?: true;
-  /** A line diff, which replaces `before` and `after` for multi-line texts. Each line begins with `- `, `+ ` or two spaces, or is `...`. */
+  /**
+   * A line diff, which replaces `before` and `after` for multi-line texts. Each line begins with `- `, `+ `
+   * or two spaces, or is `...`.
+   */
   readonly lines?: readonly string[];
 }
 
@@ -57,7 +60,10 @@ function pathText(path: readonly PathStep[]): string {
   return steps.join("").replace(/^\./, "");
 }
 
-/** Returns a line diff of two texts, or `undefined` if both are single lines or they have too many differences. */
+/**
+ * Returns a line diff of two texts, or `undefined` if both are single lines or they have too many
+ * differences.
+ */
 function changedLines(before: string, after: string): string[] | undefined {
   if (![before, after].some((text) => text.slice(0, -1).includes("\n"))) return undefined;
   const patch = structuredPatch("", "", before, after, "", "", { context: 1, maxEditLength: EDITS_MAX });

@@ -3,7 +3,9 @@ import { diffArrays } from "diff";
 import { equalJson, isList, isObject, jsonText, valueAt, type Json } from "../json/json";
 import { fieldNamed, messageSchema, type MessageSchema } from "../schema/schema";
 
-/** One step of a path into JSON: a property name, or a list item identified by its merge keys or its index. */
+/**
+ * One step of a path into JSON: a property name, or a list item identified by its merge keys or its index.
+ */
 export type PathStep = string | { readonly item: string };
 
 export interface JsonDifference {
@@ -14,9 +16,15 @@ export interface JsonDifference {
   readonly after: Json | undefined;
 }
 
-/** The last path step of a difference that says that a list was reordered. The values of such a difference are the items' merge keys. */
+/**
+ * The last path step of a difference that says that a list was reordered. The values of such a difference are
+ * the items' merge keys.
+ */
 export const ORDER_STEP: PathStep = { item: "order of items" };
-/** The maximum edit distance up to which two lists or texts are aligned. Aligning takes time that is quadratic in the number of differences. */
+/**
+ * The maximum edit distance up to which two lists or texts are aligned. Aligning takes time that is quadratic
+ * in the number of differences.
+ */
 export const EDITS_MAX = 1000;
 /** The merge keys to try for a list that has none in the schema, as in custom resources. */
 const USUAL_MERGE_KEYS = [["name"], ["type"]];
@@ -73,7 +81,10 @@ function propertyTypeInfo({ schema, isMap }: TypeInfo, name: string): TypeInfo {
   return { schema: messageSchema(field.type), mergeKeys: field.mergeKeys, isMap: field.shape === "map" };
 }
 
-/** Pairs the items of two lists by their merge keys. Returns `undefined` if no merge keys identify every item uniquely. */
+/**
+ * Pairs the items of two lists by their merge keys. Returns `undefined` if no merge keys identify every item
+ * uniquely.
+ */
 function pairsByKey(
   before: readonly Json[],
   after: readonly Json[],
@@ -107,7 +118,10 @@ function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string
   return byKey.size === items.length ? byKey : undefined;
 }
 
-/** Pairs the items of two lists by position, after aligning the equal items, so that one inserted item is one difference. A removed item has its old index. */
+/**
+ * Pairs the items of two lists by position, after aligning the equal items, so that one inserted item is one
+ * difference. A removed item has its old index.
+ */
 function pairsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
   const runs = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDITS_MAX }) ?? [];
   const pairs: JsonDifference[] = [];

@@ -1,4 +1,7 @@
-/** Decides what is noise: the writes that a healthy cluster makes all day, and the bookkeeping that comes with every write. */
+/**
+ * Decides what is noise: the writes that a healthy cluster makes all day, and the bookkeeping that comes with
+ * every write.
+ */
 import type { RegistryKey } from "../schema/registry-key";
 import type { JsonDifference } from "./json-differences";
 

@@ -1,7 +1,9 @@
 /**
  * Finds the field manager that wrote a version of an object, from its `managedFields`.
  *
- * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing for a write that only removes fields. A restore or an undo bypasses the API server, and brings back old entries. A wrong name is worse than none, so no writer is reported if there is any doubt.
+ * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing
+ * for a write that only removes fields. A restore or an undo bypasses the API server, and brings back old
+ * entries. A wrong name is worse than none, so no writer is reported if there is any doubt.
  */
 import {
   equalJson,
@@ -19,9 +21,15 @@ import {
 const CLOCK_SKEW_MS = 60_000;
 
 export interface WriterOptions {
-  /** The earliest time at which the newer value can have been written, in milliseconds since 1970. It keeps a restored object from being attributed to its old manager. */
+  /**
+   * The earliest time at which the newer value can have been written, in milliseconds since 1970. It keeps a
+   * restored object from being attributed to its old manager.
+   */
   readonly earliest?: number | undefined;
-  /** True if there may have been many writes between the two values, as between a snapshot and the live cluster. */
+  /**
+   * True if there may have been many writes between the two values, as between a snapshot and the live
+   * cluster.
+   */
   readonly spansWrites?: boolean | undefined;
 }
 
@@ -82,7 +90,10 @@ function stampOf(entry: Json): string {
   return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
 }
 
-/** Returns true if a `fieldsV1` set contains a field that got a new value. In the set, `f:NAME` is a property, and `k:JSON` is the list item with these properties. */
+/**
+ * Returns true if a `fieldsV1` set contains a field that got a new value. In the set, `f:NAME` is a property,
+ * and `k:JSON` is the list item with these properties.
+ */
 function ownsChange(fields: Json | undefined, before: Json | undefined, after: Json | undefined): boolean {
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
   const steps = Object.entries(fields);

@@ -1,6 +1,7 @@
 /**
- * Reads the CBOR (RFC 8949) in which an API server may store custom resources. A general library would need as much code to undo
- * Kubernetes' conventions: text is written as byte strings, and real bytes have the tag for base64.
+ * Reads the CBOR (RFC 8949) in which an API server may store custom resources. A general library would need
+ * as much code to undo Kubernetes' conventions: text is written as byte strings, and real bytes have the tag
+ * for base64.
  */
 import { base64Text, utf8Text } from "../json/byte-text";
 import { DEPTH_MAX, integerJson, setProperty, type Json } from "../json/json";
@@ -9,7 +10,10 @@ const MAJOR = { unsigned: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, ta
 const BASE64_TAG = 22;
 const SIMPLE: Readonly<Record<number, Json>> = { 20: false, 21: true, 22: null };
 
-/** Decodes CBOR to JSON. Returns `undefined` if the bytes aren't valid CBOR, or use a feature that Kubernetes doesn't write. */
+/**
+ * Decodes CBOR to JSON. Returns `undefined` if the bytes aren't valid CBOR, or use a feature that Kubernetes
+ * doesn't write.
+ */
 export function decodeCbor(bytes: Uint8Array): Json | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let offset = 0;

@@ -1,7 +1,8 @@
 /**
  * Turns a protobuf message into the JSON that Kubernetes' Go types would write for it.
  *
- * Nothing is dropped. A field that the schema lacks, or whose bytes don't fit its type, appears under its number, as in `#17`.
+ * Nothing is dropped. A field that the schema lacks, or whose bytes don't fit its type, appears under its
+ * number, as in `#17`.
  */
 import { base64Text, utf8Text, validText } from "../json/byte-text";
 import { parseJson, setProperty, valueAt, type Json, type JsonObject } from "../json/json";
@@ -13,7 +14,10 @@ const UNKNOWN_DEPTH_MAX = 20;
 /** The range of valid timestamps, in seconds since 1970: from the year 1 to the year 10000. */
 const TIMESTAMP_SECONDS = { min: -62_135_596_800, max: 253_402_300_800 };
 
-/** A message type that JSON shows as a single value, such as a quantity. `toJson` returns `undefined` if the fields don't form such a value. */
+/**
+ * A message type that JSON shows as a single value, such as a quantity. `toJson` returns `undefined` if the
+ * fields don't form such a value.
+ */
 interface Wrapper {
   readonly schema: MessageSchema;
   readonly toJson: (fields: JsonObject) => Json | undefined;
@@ -59,7 +63,10 @@ function addField(object: Record<string, Json>, field: ProtobufField, schema: Fi
   return true;
 }
 
-/** Adds a map entry to `object`. In protobuf, an entry is a message with the key in field 1 and the value in field 2. */
+/**
+ * Adds a map entry to `object`. In protobuf, an entry is a message with the key in field 1 and the value in
+ * field 2.
+ */
 function addEntry(object: Record<string, Json>, entry: ProtobufField, { name, type }: FieldSchema): boolean {
   const fields = entry.wireType === WIRE_TYPE.lengthDelimited ? protobufFields(entry.bytes) : undefined;
   const [keyField, valueField, extra] = fields ?? [];
@@ -85,7 +92,10 @@ function decodeField({ wireType, bytes }: ProtobufField, type: string): Json | u
   return Object.keys(object).some((name) => name.startsWith("#")) ? undefined : wrapped.toJson(object);
 }
 
-/** Decodes fields that have no schema. A field that occurs once becomes a single value, and a repeated field becomes a list. */
+/**
+ * Decodes fields that have no schema. A field that occurs once becomes a single value, and a repeated field
+ * becomes a list.
+ */
 function unknownFields(fields: readonly ProtobufField[], depth: number): JsonObject {
   const object: Record<string, Json> = {};
   for (const [number, group] of Map.groupBy(fields, (field) => field.number)) {

@@ -5,7 +5,10 @@ import { decodeCbor } from "./decode-cbor";
 import { decodeMessage } from "./decode-message";
 import { protobufFields, WIRE_TYPE } from "./protobuf-fields";
 
-/** A decoded value that an API server has stored. An object has its `apiVersion` and `kind`, but no `resourceVersion`, which is the key's revision. */
+/**
+ * A decoded value that an API server has stored. An object has its `apiVersion` and `kind`, but no
+ * `resourceVersion`, which is the key's revision.
+ */
 export type StoredValue =
   | { readonly format: "protobuf" | "json" | "cbor"; readonly object: JsonObject }
   /** `keyName` names the provider and the key, as in `aescbc:v1:key1`. */
@@ -34,7 +37,9 @@ export function decodeValue(value: Uint8Array): StoredValue {
   return toStoredValue("json", startsWith(value, "{") ? parseJson(validText(value) ?? "") : undefined);
 }
 
-/** Decodes a stored Kubernetes object. Returns `undefined` if the value is encrypted, or isn't such an object. */
+/**
+ * Decodes a stored Kubernetes object. Returns `undefined` if the value is encrypted, or isn't such an object.
+ */
 export function decodeObject(value: Uint8Array): JsonObject | undefined {
   const stored = decodeValue(value);
   return "object" in stored ? stored.object : undefined;
@@ -57,7 +62,10 @@ function decodeEnvelope(envelope: Uint8Array): JsonObject | undefined {
   return object && { apiVersion, kind, ...(kind === "StatefulSet" ? withTypedClaims(object) : object) };
 }
 
-/** Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet. Protobuf doesn't store them for nested objects, and this is the only place where an API server adds them. */
+/**
+ * Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet. Protobuf doesn't store them
+ * for nested objects, and this is the only place where an API server adds them.
+ */
 function withTypedClaims(object: JsonObject): JsonObject {
   const claims = listAt(object, "spec", "volumeClaimTemplates").filter(isObject);
   if (claims.length === 0) return object;

@@ -24,7 +24,8 @@ export interface ObjectDescription {
 }
 
 /**
- * Formats a value as `kubectl get -o yaml` shows it. Returns `undefined` if Kubernetes didn't write the value.
+ * Formats a value as `kubectl get -o yaml` shows it. Returns `undefined` if Kubernetes didn't write the
+ * value.
  *
  * @param options `revision` is the key's mod revision, which Kubernetes shows as `resourceVersion`.
  */

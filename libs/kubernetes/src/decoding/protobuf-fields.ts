@@ -1,4 +1,7 @@
-/** Splits protobuf messages into their fields. The reader of protobufjs isn't used, because its runtime would be a fifth of the web UI's size. */
+/**
+ * Splits protobuf messages into their fields. The reader of protobufjs isn't used, because its runtime would
+ * be a fifth of the web UI's size.
+ */
 import { integerJson } from "../json/json";
 
 export const WIRE_TYPE = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;

@@ -7,7 +7,10 @@ import { parseRegistryKey } from "../schema/registry-key";
 export type PropertyPath = readonly string[];
 
 const HIDDEN = "(hidden)";
-/** The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is safe too. */
+/**
+ * The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is
+ * safe too.
+ */
 const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "apiVersion",
   "kind",
@@ -15,9 +18,15 @@ const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "type",
   "immutable",
 ]);
-/** The annotations in which kubectl, kapp, Rancher, OpenShift and others keep a copy of the object or of its data. */
+/**
+ * The annotations in which kubectl, kapp, Rancher, OpenShift and others keep a copy of the object or of its
+ * data.
+ */
 const COPY_ANNOTATION_NAME = /applied|original|secret\.value/i;
-/** Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in base64. Such a copy may contain data that the Secret no longer has. */
+/**
+ * Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in
+ * base64. Such a copy may contain data that the Secret no longer has.
+ */
 const COPY_ANNOTATION_VALUE = /\b(?:data|stringData)\\*["']?\s*:|^H4sI|^UEsDB/;
 
 /** Returns true for the key of a Secret. If the value of such a key can't be decoded, all of it is hidden. */
@@ -27,8 +36,8 @@ export function isKeyOfSecret(key: string, prefix?: string): boolean {
 }
 
 /**
- * Returns the secret parts of some versions of one object: a Secret's entries, and the annotations that repeat them. An annotation that
- * repeats the data of any version is secret in all of them.
+ * Returns the secret parts of some versions of one object: a Secret's entries, and the annotations that
+ * repeat them. An annotation that repeats the data of any version is secret in all of them.
  */
 export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
   if (!versions.some(isSecret)) return [];
@@ -71,7 +80,10 @@ function isSecret(object: JsonObject): boolean {
   return textAt(object, "kind") === "Secret" && textAt(object, "apiVersion") === "v1";
 }
 
-/** Returns the forms in which an annotation may contain a Secret's entry: as base64, as text, and as text inside JSON. */
+/**
+ * Returns the forms in which an annotation may contain a Secret's entry: as base64, as text, and as text
+ * inside JSON.
+ */
 function encodingsOf(value: string): string[] {
   const text = (decodeBase64Text(value) ?? value).trim();
   return [value.replace(/={1,2}$/, ""), text, JSON.stringify(text).slice(1, -1)];

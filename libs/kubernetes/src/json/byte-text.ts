@@ -1,4 +1,7 @@
-/** Byte helpers that work in browsers. The web UI runs this library, so it can't use the helpers of `@quorate/base`, which need Node's `Buffer`. */
+/**
+ * Byte helpers that work in browsers. The web UI runs this library, so it can't use the helpers of
+ * `@quorate/base`, which need Node's `Buffer`.
+ */
 const LENIENT_DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 const STRICT_DECODER = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
@@ -7,7 +10,10 @@ export function utf8Text(bytes: Uint8Array): string {
   return LENIENT_DECODER.decode(bytes);
 }
 
-/** Decodes bytes that are text: valid UTF-8 without a zero byte. Otherwise returns `undefined`. The text may have other control characters. */
+/**
+ * Decodes bytes that are text: valid UTF-8 without a zero byte. Otherwise returns `undefined`. The text may
+ * have other control characters.
+ */
 export function validText(bytes: Uint8Array): string | undefined {
   try {
     return bytes.includes(0) ? undefined : STRICT_DECODER.decode(bytes);

@@ -7,7 +7,10 @@ export interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/** The maximum nesting depth of a JSON value. Deeper values are rejected, because the functions that walk them are recursive. */
+/**
+ * The maximum nesting depth of a JSON value. Deeper values are rejected, because the functions that walk them
+ * are recursive.
+ */
 export const DEPTH_MAX = 200;
 
 export function isList(json: Json | undefined): json is readonly Json[] {
@@ -41,7 +44,10 @@ export function listAt(json: Json | undefined, ...path: readonly string[]): read
   return isList(value) ? value : [];
 }
 
-/** Sets a property whose name comes from user data. A plain assignment would lose a property named `__proto__`. */
+/**
+ * Sets a property whose name comes from user data. A plain assignment would lose a property named
+ * `__proto__`.
+ */
 export function setProperty(object: Record<string, Json>, name: string, value: Json): void {
   if (name !== "__proto__") object[name] = value;
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
@@ -51,7 +57,10 @@ export function integerJson(integer: bigint): number | bigint {
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
 }
 
-/** Parses JSON and keeps large integers exact. Returns `undefined` if the text isn't valid JSON, or is nested too deeply. */
+/**
+ * Parses JSON and keeps large integers exact. Returns `undefined` if the text isn't valid JSON, or is nested
+ * too deeply.
+ */
 export function parseJson(text: string): Json | undefined {
   try {
     // A reviver makes parsing several times slower, so only a text with a long number gets one.

@@ -39,7 +39,10 @@ function write(json: Json, start: string, indent: string, lines: string[]): void
   }
 }
 
-/** Returns true for a multi-line text that a YAML block scalar preserves exactly. A block scalar has no escapes, and treats white space at its ends specially. */
+/**
+ * Returns true for a multi-line text that a YAML block scalar preserves exactly. A block scalar has no
+ * escapes, and treats white space at its ends specially.
+ */
 function fitsBlock(text: string): boolean {
   const visible = text.replaceAll(/[\n\t]/g, "");
   return text.includes("\n") && /^\S/.test(text) && /\S\n?$/.test(text) && printable(visible) === visible;

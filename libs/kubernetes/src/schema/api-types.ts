@@ -1,5 +1,6 @@
-// Made by infra/scripts/generate-kubernetes-types.mjs from the API definitions of Kubernetes 1.36.4. Don't edit it.
-// Those are copyright The Kubernetes Authors, under the Apache License 2.0. schema.ts explains the notation.
+// Made by infra/scripts/generate-kubernetes-types.mjs from the API definitions of Kubernetes 1.36.4. Don't
+// edit it. Those are copyright The Kubernetes Authors, under the Apache License 2.0. schema.ts explains the
+// notation.
 
 /** The message of each built-in kind, by its apiVersion and kind. */
 export const KINDS: Readonly<Record<string, string>> = {

@@ -1,4 +1,7 @@
-/** Parses the keys of Kubernetes objects. A key gives the resource, namespace and name even if the value is encrypted. */
+/**
+ * Parses the keys of Kubernetes objects. A key gives the resource, namespace and name even if the value is
+ * encrypted.
+ */
 import { KINDS } from "./api-types";
 
 export const REGISTRY_PREFIX = "/registry/";
@@ -43,8 +46,9 @@ let builtIns:
   { readonly kindByPath: Map<string, string>; readonly pathByKind: Map<string, string> } | undefined;
 
 /**
- * Splits the key of an object into its parts. After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
- * endpoints are below `services/`. Returns `undefined` for any other key.
+ * Splits the key of an object into its parts. After the prefix, the key of an object is
+ * `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and endpoints are
+ * below `services/`. Returns `undefined` for any other key.
  */
 export function parseRegistryKey(key: string, prefix = REGISTRY_PREFIX): RegistryKey | undefined {
   if (!key.startsWith(prefix)) return undefined;
@@ -66,18 +70,25 @@ export function isNamespaceName(name: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name);
 }
 
-/** Returns the built-in kind that is stored under a key. Returns `undefined` for a custom resource, whose kind is only in its value or its definition. */
+/**
+ * Returns the built-in kind that is stored under a key. Returns `undefined` for a custom resource, whose kind
+ * is only in its value or its definition.
+ */
 export function builtInKindOf(key: RegistryKey): string | undefined {
   return builtInKinds().kindByPath.get(storedPathOf(key));
 }
 
-/** Returns the part of a built-in kind's keys between the prefix and the namespace or name; `undefined` for other kinds. */
+/**
+ * Returns the part of a built-in kind's keys between the prefix and the namespace or name; `undefined` for
+ * other kinds.
+ */
 export function storedResourceOf(apiVersion: string, kind: string): string | undefined {
   return builtInKinds().pathByKind.get(`${groupOf(apiVersion)} ${kind}`);
 }
 
 /**
- * Finds a built-in kind by a name that kubectl takes, such as `Deployment`, `deployments`, `deploy` or `deployments.apps`.
+ * Finds a built-in kind by a name that kubectl takes, such as `Deployment`, `deployments`, `deploy` or
+ * `deployments.apps`.
  *
  * @returns The kind, and the part of its keys that {@link storedResourceOf} gives.
  */
@@ -101,7 +112,10 @@ export function apiResourceOf(key: RegistryKey): string {
   return kind === undefined ? key.resource : pluralOf(kind);
 }
 
-/** Returns the resource of a kind by Kubernetes' convention. The definition of a custom resource may choose another. */
+/**
+ * Returns the resource of a kind by Kubernetes' convention. The definition of a custom resource may choose
+ * another.
+ */
 export function pluralOf(kind: string): string {
   if (kind === "Endpoints") return "endpoints";
   const stem = kind.toLowerCase().replace(/(?<=[^aeiou])y$/, "ie");

@@ -1,7 +1,9 @@
 /**
  * Reads the generated table of Kubernetes' protobuf messages. Each message is parsed when it is first needed.
  *
- * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a map, and `[name]` a list with its merge keys. After it, `?` means that JSON leaves out the zero value, and `!` that JSON has `null` for a missing field.
+ * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a
+ * map, and `[name]` a list with its merge keys. After it, `?` means that JSON leaves out the zero value, and
+ * `!` that JSON has `null` for a missing field.
  */
 import { KINDS, MESSAGES } from "./api-types";
 
@@ -46,7 +48,10 @@ export function fieldNamed(schema: MessageSchema | undefined, name: string): Fie
   return undefined;
 }
 
-/** Returns the protobuf number of a top-level field such as `status`, or `undefined` if the table lacks the kind or the field. */
+/**
+ * Returns the protobuf number of a top-level field such as `status`, or `undefined` if the table lacks the
+ * kind or the field.
+ */
 export function fieldNumberOf(apiVersion: string, kind: string, name: string): number | undefined {
   return [...(kindSchema(apiVersion, kind)?.values() ?? [])].find((field) => field.name === name)?.number;
 }

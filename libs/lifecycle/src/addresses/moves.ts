@@ -1,32 +1,43 @@
 /**
  * Keeps a clone of a cluster apart from its original.
  *
- * Somebody copies the disks of all members for staging, and starts them at new addresses. These *clones* have the ids, the lineage and the
- * name of the originals, and know the originals' addresses as those of their peers. Once their brokers connect, no member can tell the two
- * clusters apart, and each takes the other's terms and starts for its own.
+ * Somebody copies the disks of all members for staging, and starts them at new addresses. These *clones* have
+ * the ids, the lineage and the name of the originals, and know the originals' addresses as those of their
+ * peers. Once their brokers connect, no member can tell the two clusters apart, and each takes the other's
+ * terms and starts for its own.
  *
- * Data at a new address start only if the operator has confirmed the move (`confirmMove`), or if they know no other member. But they must
- * ask their peers for that, and the operator may be wrong. A moved member and a clone differ later: nobody answers at the address that a
- * moved member has left, while a clone finds its original there. Only the clone knows both addresses, so it alone can keep them apart.
+ * Data at a new address start only if the operator has confirmed the move (`confirmMove`), or if they know no
+ * other member. But they must ask their peers for that, and the operator may be wrong. A moved member and a
+ * clone differ later: nobody answers at the address that a moved member has left, while a clone finds its
+ * original there. Only the clone knows both addresses, so it alone can keep them apart.
  *
- * So a member records the address that it has *vacated*, and reports it to its peers. While it knows of any such address, it may be a clone. Its
- * broker then calls a listed address only after that has answered, and no address at all while a vacated one answers (`safeUrls`).
+ * So a member records the address that it has *vacated*, and reports it to its peers. While it knows of any
+ * such address, it may be a clone. Its broker then calls a listed address only after that has answered, and
+ * no address at all while a vacated one answers (`safeUrls`).
  *
- * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by copying.
+ * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by
+ * copying.
  */
 import type { StartInput, RunningMember } from "../inputs";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 
-/** The most vacated addresses that a member remembers. A member with a new address at each start keeps its first ones, which the member list is most likely to have. */
+/**
+ * The most vacated addresses that a member remembers. A member with a new address at each start keeps its
+ * first ones, which the member list is most likely to have.
+ */
 const VACATED_MAX = 8;
 
-/** Returns the record with the vacated addresses brought up to date, if the member has moved since its last start. A starting member must write it before it connects to any peer. */
+/**
+ * Returns the record with the vacated addresses brought up to date, if the member has moved since its last
+ * start. A starting member must write it before it connects to any peer.
+ */
 export function recordAfterMove(input: StartInput, identity: Identity): MemberRecord | undefined {
   const { record } = input.directory;
   const { vacated = [] } = record.addresses;
   const knownVacated = vacatedUrls(record.addresses);
-  // The member has moved back to a vacated address. If all members did that and kept these addresses, they would take each other for their originals.
+  // The member has moved back to a vacated address. If all members did that and kept these addresses, they
+  // would take each other for their originals.
   if (input.flags.peerUrls.some((url) => knownVacated.includes(url)))
     return withAddresses(record, { vacated: undefined });
   const newlyVacated = abandonedPeerUrls(input, identity).filter((url) => !knownVacated.includes(url));
@@ -43,7 +54,10 @@ export function abandonedPeerUrls(input: StartInput, { peers }: Identity): strin
   return lastListenedUrls(input).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
 }
 
-/** Returns the vacated addresses that a running member must still remember. A move is over once the member list has every member's real address again. */
+/**
+ * Returns the vacated addresses that a running member must still remember. A move is over once the member
+ * list has every member's real address again.
+ */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
@@ -69,7 +83,10 @@ export function stillVacated(
   );
 }
 
-/** Merges the vacated addresses that several members report. If a moved member is itself among the senders, only its own report counts for its moves. */
+/**
+ * Merges the vacated addresses that several members report. If a moved member is itself among the senders,
+ * only its own report counts for its moves.
+ */
 export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
   const reported = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(

@@ -18,11 +18,12 @@ export function watchedUrls(member: Pick<RunningMember, "record" | "members">): 
 }
 
 /**
- * Returns the members at whose listed addresses this one looks for its peers. If it runs at the address of another member, the two may
- * have swapped their volumes. It must then try its own listed address too, or each of them would call only itself.
+ * Returns the members at whose listed addresses this one looks for its peers. If it runs at the address of
+ * another member, the two may have swapped their volumes. It must then try its own listed address too, or
+ * each of them would call only itself.
  *
- * @param dialedUrls The addresses that this member has dialed so far. If its own listed address is among them, it goes on dialing that one. The list no
- *   longer shows the swap once the other member is removed.
+ * @param dialedUrls The addresses that this member has dialed so far. If its own listed address is among
+ *   them, it goes on dialing that one. The list no longer shows the swap once the other member is removed.
  */
 export function membersToDial<Member extends ListEntry>(
   self: ListEntry,
@@ -39,7 +40,9 @@ export function membersToDial<Member extends ListEntry>(
 }
 
 /**
- * Returns the peer URLs of the member from which a recovery makes the new cluster, and those at which it keeps dialing the former members. The member list of a clone names the original, which must not be told that it has been replaced.
+ * Returns the peer URLs of the member from which a recovery makes the new cluster, and those at which it
+ * keeps dialing the former members. The member list of a clone names the original, which must not be told
+ * that it has been replaced.
  *
  * @param ownUrls The member's addresses in the member list.
  * @param listedUrls All addresses in the member list.
@@ -55,12 +58,16 @@ export function urlsAfterRecovery(
   return { peerUrls, formerPeers: [...allUrls].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
 }
 
-/** Matches the default and wildcard peer URLs, which a member advertises if the operator forces a new cluster without the usual flags. */
+/**
+ * Matches the default and wildcard peer URLs, which a member advertises if the operator forces a new cluster
+ * without the usual flags.
+ */
 const PLACEHOLDER_URL = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
 
 /**
- * Whether `--force-new-cluster` replaces the member's address in the list. As in etcd, it usually doesn't. But new members call the listed
- * address, which is that of another machine if the data are a clone with a new name, or were swapped with those of another member.
+ * Whether `--force-new-cluster` replaces the member's address in the list. As in etcd, it usually doesn't.
+ * But new members call the listed address, which is that of another machine if the data are a clone with a
+ * new name, or were swapped with those of another member.
  */
 export function forceReplacesPeerUrls(
   self: ListEntry,

@@ -8,7 +8,10 @@ export function memberLabel({ id, name }: NamedMember): string {
   return name === "" ? `member ${hexId(id)}` : `${name} (${hexId(id)})`;
 }
 
-/** Says why the leader refuses to admit a member. The text is a clause, which that member puts into its own error message. */
+/**
+ * Says why the leader refuses to admit a member. The text is a clause, which that member puts into its own
+ * error message.
+ */
 export function admissionRefusalText(cause: AdmissionRefusal): string {
   switch (cause.kind) {
     case "other-cluster":

@@ -1,6 +1,9 @@
 import type { DirectoryChange, DirectoryProblem } from "../data-directory";
 
-/** The paths that the texts name: the data directory, its subdirectory `member`, and Quorate's own subdirectory after a takeover from etcd. */
+/**
+ * The paths that the texts name: the data directory, its subdirectory `member`, and Quorate's own
+ * subdirectory after a takeover from etcd.
+ */
 export type DataDirectoryPaths = Readonly<Record<"folder" | "member" | "own", string>>;
 
 export const DIRECTORY_CHANGE_TEXTS: Readonly<Record<DirectoryChange, string>> = {

@@ -10,7 +10,10 @@ import {
 } from "../recovery";
 import { revisionRangeText } from "./remedy";
 
-/** Says how old the newest write of a copy is. The last heartbeat doesn't show that, because a lagging member still gets its leader's heartbeats. */
+/**
+ * Says how old the newest write of a copy is. The last heartbeat doesn't show that, because a lagging member
+ * still gets its leader's heartbeats.
+ */
 export function ageText(writtenAt: number | undefined, now: number): string {
   if (writtenAt === undefined) return "the time of its newest write is unknown";
   const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
@@ -46,7 +49,8 @@ export function signOfLifeText(sign: SignOfLife): string {
 /** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
 export function lossLines(report: LossReport): string[] {
   const { chosen, lost, unseen, isSuccessorMissing, uncompared, alternatives, restartable } = report;
-  // The copy may be of a deposed leader. Its later revisions were then given to other writes, which were acknowledged.
+  // The copy may be of a deposed leader. Its later revisions were then given to other writes, which were
+  // acknowledged.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;
   return [
     ...lost.map(lostWritesText),

@@ -49,15 +49,24 @@ export interface KeptWrites {
   readonly fromRevision?: number | undefined;
   /** The last revision of the quarantined data. `undefined` if they could not be read. */
   readonly toRevision?: number | undefined;
-  /** Set if the cluster lost these writes by accident: no operator has given them up with a recovery or a failover. */
+  /**
+   * Set if the cluster lost these writes by accident: no operator has given them up with a recovery or a
+   * failover.
+   */
   readonly isUnconfirmed?: true | undefined;
 }
 
-/** What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it helps. */
+/**
+ * What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it
+ * helps.
+ */
 export type Remedy =
   /** Start these members: they are unresponsive, and the cluster needs them. */
   | { readonly kind: "start"; readonly members: readonly string[] }
-  /** Restore the quorum. No majority is reachable from here, though one may still run behind a network partition. */
+  /**
+   * Restore the quorum. No majority is reachable from here, though one may still run behind a network
+   * partition.
+   */
   | {
       readonly kind: "restore-majority";
       /** The unresponsive voters. Missing if this member has no data, or if nobody could name them. */
@@ -70,7 +79,10 @@ export type Remedy =
   /** Choose one side of a split brain after a recovery. `at` is a member of the side that reports it. */
   | { readonly kind: "keep-side"; readonly at?: MemberLocation | undefined }
   | { readonly kind: "await-cancel" }
-  /** Start these initial members, for which the empty ones wait. `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
+  /**
+   * Start these initial members, for which the empty ones wait. `mayLeaveOut` is true if this service has the
+   * flag `--initial-cluster-without`.
+   */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
   /** Replace the member, which must not come back under its id. `id` is in hexadecimal. */
   | {
@@ -89,7 +101,10 @@ export type Remedy =
   | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
   /** Make a clone a cluster of its own. It runs beside the original, with the same ids. */
   | { readonly kind: "separate-copy" }
-  /** Choose between this member's data and the cluster that the other voters run. This member's own cluster can never have a majority again. */
+  /**
+   * Choose between this member's data and the cluster that the other voters run. This member's own cluster
+   * can never have a majority again.
+   */
   | { readonly kind: "choose-data" }
   | { readonly kind: "read-kept-writes"; readonly path: string };
 
@@ -193,7 +208,10 @@ interface MemberToAdd {
   readonly peerUrls: readonly string[];
 }
 
-/** Returns the CLI that the advice names. An operator who runs `quorate member` with etcd's flags has etcdctl. But etcdctl can't add a raft-node, which has no peer URL. */
+/**
+ * Returns the CLI that the advice names. An operator who runs `quorate member` with etcd's flags has etcdctl.
+ * But etcdctl can't add a raft-node, which has no peer URL.
+ */
 function adminToolFor({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "quorate" : "etcdctl";
 }
@@ -202,7 +220,10 @@ function promotionText(member: MemberToAdd): string {
   return `give it a vote (\`${adminToolFor(member)} member promote\` with its new id)`;
 }
 
-/** Returns the peer URLs under which a member is in the member list. A raft-node listens at no peer URL, but `member add` needs a unique one, so it gets a placeholder. */
+/**
+ * Returns the peer URLs under which a member is in the member list. A raft-node listens at no peer URL, but
+ * `member add` needs a unique one, so it gets a placeholder.
+ */
 export function listedPeerUrls({ name, peerUrls }: MemberToAdd): readonly string[] {
   return peerUrls.length > 0 ? peerUrls : [`http://${name}:2380`];
 }
@@ -211,7 +232,10 @@ function addCommand(member: MemberToAdd): string {
   return `${adminToolFor(member)} member add ${member.name} --learner --peer-urls=${listedPeerUrls(member).join()}`;
 }
 
-/** Returns the `--initial-cluster-state` for an added member. Only `quorate member` has peer URLs. A raft-node gets its new id from `member add`. */
+/**
+ * Returns the `--initial-cluster-state` for an added member. Only `quorate member` has peer URLs. A raft-node
+ * gets its new id from `member add`.
+ */
 function initialClusterStateText({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "join and the new --member-id, if it has that flag" : "existing";
 }

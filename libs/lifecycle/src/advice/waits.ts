@@ -4,7 +4,10 @@ import type { NoLeader } from "../observations";
 import type { Remedy } from "./remedy";
 import { unusableDataText, type UnusableDataReason } from "./unusable-data";
 
-/** Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it belongs to the wrong cluster. */
+/**
+ * Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it
+ * belongs to the wrong cluster.
+ */
 export interface UrlProblem {
   readonly url: string;
   readonly problem: string | undefined;

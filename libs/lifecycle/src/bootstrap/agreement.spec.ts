@@ -26,7 +26,10 @@ function begun(known: Readonly<Record<string, string>> | undefined, revision = 6
   };
 }
 
-/** Returns the decision of `self`, whose disk is empty. The id of a new cluster shows the directories from which it was made. */
+/**
+ * Returns the decision of `self`, whose disk is empty. The id of a new cluster shows the directories from
+ * which it was made.
+ */
 function decide(
   responses: Readonly<Record<string, InitialMemberResponse | undefined>>,
   { self = A, without = [] as readonly bigint[] } = {},

@@ -1,19 +1,23 @@
 /**
- * Decides whether initial members with empty disks may begin a new cluster. The initial members are the members in `--initial-cluster`.
+ * Decides whether initial members with empty disks may begin a new cluster. The initial members are the
+ * members in `--initial-cluster`.
  *
- * An empty disk looks the same before the first start and after a loss, and the flags are the same too. In etcd, a majority of empty
- * initial members can begin. Suppose that A and B lose their disks while C is down. They then begin an empty cluster and serve it, although C
- * still has the data.
+ * An empty disk looks the same before the first start and after a loss, and the flags are the same too. In
+ * etcd, a majority of empty initial members can begin. Suppose that A and B lose their disks while C is down.
+ * They then begin an empty cluster and serve it, although C still has the data.
  *
- * Here a cluster begins only when *every* initial member has said that it is empty. The price is that the first start waits for all of them. An
- * operator can leave some out with `--initial-cluster-without`, as long as a majority is present.
+ * Here a cluster begins only when *every* initial member has said that it is empty. The price is that the
+ * first start waits for all of them. An operator can leave some out with `--initial-cluster-without`, as long
+ * as a majority is present.
  *
- * Initial members don't begin at the same moment, so an empty initial member may find that others have begun. It must then tell whether it is only late,
- * or has run and lost its disk. For this, each data directory gets a random id, and the initial members store an *agreement* that lists these ids.
- * An initial member that finds its present id in an agreement is only late, and begins too. One that is listed with another id has lost its disk,
- * and must never vote under its old identity.
+ * Initial members don't begin at the same moment, so an empty initial member may find that others have begun.
+ * It must then tell whether it is only late, or has run and lost its disk. For this, each data directory gets
+ * a random id, and the initial members store an *agreement* that lists these ids. An initial member that
+ * finds its present id in an agreement is only late, and begins too. One that is listed with another id has
+ * lost its disk, and must never vote under its old identity.
  *
- * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
+ * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them
+ * give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
 import type { QueriedInitialMember, Flags, InitialMemberResponse } from "../inputs";
@@ -26,7 +30,10 @@ export interface BootstrapInput {
   readonly self: bigint;
   /** The id of this initial member's data directory, which is empty. */
   readonly directoryId: string;
-  /** The ids of the initial members in `--initial-cluster-without`. The bootstrap may go ahead although they don't respond. */
+  /**
+   * The ids of the initial members in `--initial-cluster-without`. The bootstrap may go ahead although they
+   * don't respond.
+   */
   readonly without: readonly bigint[];
   readonly hasInitialBackup?: boolean | undefined;
   readonly others: readonly QueriedInitialMember[];
@@ -36,11 +43,17 @@ export interface BootstrapInput {
 export type BootstrapDecision =
   /** `isNew` is true if no initial member has begun yet, so this one makes the agreement. */
   | { readonly kind: "begin"; readonly agreement: BootstrapAgreement; readonly isNew: boolean }
-  /** `missing` names the initial members that have not responded. It is empty while another initial member is about to begin. */
+  /**
+   * `missing` names the initial members that have not responded. It is empty while another initial member is
+   * about to begin.
+   */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & EarlierRun);
 
-/** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
+/**
+ * Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk,
+ * or if every initial member is empty.
+ */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const { self, directoryId, others, deriveClusterId } = input;
   const startedMembers = others.flatMap(({ name, response }) =>

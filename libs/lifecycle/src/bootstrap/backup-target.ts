@@ -1,9 +1,9 @@
 /**
- * Backups are the only trace of a cluster that has lost all its disks. An empty cluster of the same name would serve as if the data had
- * never existed, and its backups would then be the newest.
+ * Backups are the only trace of a cluster that has lost all its disks. An empty cluster of the same name
+ * would serve as if the data had never existed, and its backups would then be the newest.
  *
- * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays in the settings, and would
- * also give up the backups of the new cluster at the next loss.
+ * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays
+ * in the settings, and would also give up the backups of the new cluster at the next loss.
  */
 import type { QueryResponses, Flags, ListedBackups } from "../inputs";
 import { ask, refuse, wait, type Step } from "../step";
@@ -14,7 +14,8 @@ import { ask, refuse, wait, type Step } from "../step";
  * @param until The value of `--ignore-backups-until`.
  */
 export function areAllBackupsIgnored({ last, listedAt }: ListedBackups, until: number | undefined): boolean {
-  // A time in the future is not accepted, because it would also cover later backups. But the clock of a backup agent may have been ahead.
+  // A time in the future is not accepted, because it would also cover later backups. But the clock of a
+  // backup agent may have been ahead.
   return (
     last === undefined ||
     (until !== undefined && last.time <= until && until <= Math.max(listedAt, last.time))
@@ -27,7 +28,9 @@ export type BackupFindings = {
 };
 
 /**
- * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement, which binds every later start: a refused initial member must still be able to join a cluster that comes back.
+ * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement,
+ * which binds every later start: a refused initial member must still be able to join a cluster that comes
+ * back.
  *
  * @returns The next step, or `undefined` if they allow a new cluster.
  */

@@ -7,7 +7,10 @@ import { ask, refuse, wait, write, type Step } from "../step";
 import { decideBootstrap, type BootstrapDecision } from "./agreement";
 import { checkBackupTarget } from "./backup-target";
 
-/** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
+/**
+ * Decides for an initial member with an empty directory. It begins a cluster only if every initial member is
+ * empty, and there is no sign of an earlier one.
+ */
 export function bootstrap(input: StartInput): Step {
   const { flags, directory, responses, randomIds } = input;
   const { record } = directory;
@@ -26,9 +29,11 @@ export function bootstrap(input: StartInput): Step {
   const backupStep = checkBackupTarget(flags, responses);
   // Another initial member is about to make the agreement.
   if (decision.kind === "wait" && missing.length === 0 && backupStep === undefined) return wait();
-  // The initial members that respond may all be empty, while replaced members and members that joined later have the data.
+  // The initial members that respond may all be empty, while replaced members and members that joined later
+  // have the data.
   if (responses.notices === undefined) return ask({ about: "notices" });
-  // After a swap of volumes, an empty initial member responds under the id of a member that runs elsewhere. That hides the running member's response, which may be the only one that knows of a lost disk.
+  // After a swap of volumes, an empty initial member responds under the id of a member that runs elsewhere.
+  // That hides the running member's response, which may be the only one that knows of a lost disk.
   const { initialMembers, notices } = responses;
   const isResponseHidden = initialMembers.some(
     ({ id, response }) => response?.kind === "empty" && notices.some(({ sender }) => sender === id),
@@ -38,7 +43,8 @@ export function bootstrap(input: StartInput): Step {
     return joinAsLateInitialMember(input, self, { ...earlierRun, isResponseHidden });
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.explicitIds === undefined });
-  // The backup target is checked last. A missing initial member may have been restored from those backups, and then needs this member.
+  // The backup target is checked last. A missing initial member may have been restored from those backups,
+  // and then needs this member.
   if (backupStep !== undefined) return backupStep;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a backup target of its own, so every initial member must have checked its own.
@@ -50,7 +56,12 @@ export function bootstrap(input: StartInput): Step {
     : storeAgreement(input, decision.agreement);
 }
 
-/** Waits for incoming connections before this member reports that it is empty. Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their connection attempts reveal them. A broker dials once a second, and initial members that start together would agree sooner than that. */
+/**
+ * Waits for incoming connections before this member reports that it is empty. Members that joined later may
+ * have the data that all initial members have lost. The flags don't name them, so only their connection
+ * attempts reveal them. A broker dials once a second, and initial members that start together would agree
+ * sooner than that.
+ */
 function awaitIncomingConnections(input: StartInput): Step | undefined {
   const { flags, responses, connectedMs } = input;
   if (connectedMs >= flags.incomingWaitMs || !isAtBootstrapBrokers(input)) return undefined;
@@ -66,10 +77,12 @@ function findEarlierRun(
   initialMembers: readonly QueriedInitialMember[],
   notices: readonly PeerLeaderNotice[],
 ): EarlierRun | undefined {
-  // No initial member is asked about its own id. After a swap of volumes, the member with this id may run on another machine.
+  // No initial member is asked about its own id. After a swap of volumes, the member with this id may run on
+  // another machine.
   const runsElsewhere = notices.some(({ sender }) => sender === self);
   if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || runsElsewhere };
-  // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports that it is empty, or the operator has excluded it.
+  // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports
+  // that it is empty, or the operator has excluded it.
   const isEmptyOrExcluded = (member: string): boolean =>
     initialMembers.some(
       ({ id, name, response }) =>
@@ -82,7 +95,8 @@ function findEarlierRun(
 }
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: BootstrapAgreement): Step {
-  // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no random mark.
+  // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no
+  // random mark.
   const mark = flags.explicitIds && deriveLineageMark(agreement.directories);
   return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });
 }
@@ -93,7 +107,8 @@ function beginAsAgreed(
   { clusterId, hasInitialBackup }: BootstrapAgreement,
 ): Step {
   if (hasInitialBackup !== true) return startFirstRun(input, { memberId, clusterId, origin: "founder" });
-  // The backup is restored only into a directory that the agreement names. So an initial member that loses its disk later heals, and never restores again.
+  // The backup is restored only into a directory that the agreement names. So an initial member that loses
+  // its disk later heals, and never restores again.
   return input.flags.hasInitialBackup === true
     ? { kind: "finish", work: "initial-backup" }
     : refuse({ kind: "needs-initial-backup" });

@@ -1,9 +1,10 @@
 /**
  * Finds the brokers of its cluster for a member without usable data.
  *
- * As in etcd, `--initial-cluster-token` counts only for a new cluster, so the name may have to come from the other members. And the cluster
- * may have been forced or recovered while this member was away, which gives its brokers another name. So the member probes all
- * addresses that it knows, and goes to the newest cluster that it finds.
+ * As in etcd, `--initial-cluster-token` counts only for a new cluster, so the name may have to come from the
+ * other members. And the cluster may have been forced or recovered while this member was away, which gives
+ * its brokers another name. So the member probes all addresses that it knows, and goes to the newest cluster
+ * that it finds.
  *
  * Each exported function returns `undefined` once the member is where it belongs.
  */
@@ -35,13 +36,16 @@ export function findClusterToRejoin(input: StartInput): Step | undefined {
   return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
 }
 
-/** Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of `--join` then, so the cluster can be found only by its name. */
+/**
+ * Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of
+ * `--join` then, so the cluster can be found only by its name.
+ */
 function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
-  // The leader detects a duplicate name by the peer URLs, which raft-nodes lack. So this process would replace the running member as soon
-  // as that member restarts.
+  // The leader detects a duplicate name by the peer URLs, which raft-nodes lack. So this process would
+  // replace the running member as soon as that member restarts.
   const isNameInUse = flags.isSeparateNode && notices.some(({ name }) => name === flags.name);
   return isNameInUse ? refuse({ kind: "name-in-use" }) : undefined;
 }
@@ -49,7 +53,8 @@ function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: Star
 /**
  * Probes the known peer URLs, and connects the embedded broker to the newest cluster that it finds.
  *
- * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor that it goes back to.
+ * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor
+ *   that it goes back to.
  */
 function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
   const { flags, directory, responses, network } = input;
@@ -79,7 +84,8 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
     return write(withAddresses(directory.record, { rejoin: recovered.map(({ url }) => url) }));
   const generationsAhead = generationOf(newest) - generationOf(current);
   if (generationsAhead > 0) return connectTo(toNetwork(newest, urls), network);
-  // At older brokers, an initial member could begin an empty cluster, and a former member could join the cluster that was replaced.
+  // At older brokers, an initial member could begin an empty cluster, and a former member could join the
+  // cluster that was replaced.
   const mayLeave = generationsAhead === 0 || (!isInitialMember && !isRejoining);
   if (!mayLeave || candidates.some(({ brokerCluster }) => brokerCluster === current.brokerCluster))
     return connectTo(current, network);
@@ -87,12 +93,16 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
   return connectTo(responses.notices?.length ? current : toNetwork(newest, urls), network);
 }
 
-/** Connects a joining member. It learns the cluster's name from the first address at which a member responds, or else from a cluster that dials it. */
+/**
+ * Connects a joining member. It learns the cluster's name from the first address at which a member responds,
+ * or else from a cluster that dials it.
+ */
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, responses, elapsedMs } = input;
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "join" });
   const token = flags.explicitCluster;
-  // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
+  // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name
+  // of their own.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
     isRejoining
       ? brokerCluster !== cluster || cancelledRecovery(input) !== undefined
@@ -113,7 +123,10 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
   return refuse({ kind: "join-unanswered", problems });
 }
 
-/** Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one. */
+/**
+ * Waits until a member of `--initial-cluster` reports the name of its cluster. If the members report
+ * different names, the one that equals `--initial-cluster-token` wins, or else the most frequent one.
+ */
 function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "find" });
   const servers = successfulProbes(responses.serverInfos);
@@ -125,7 +138,10 @@ function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly 
   return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
-/** Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more. */
+/**
+ * Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the
+ * predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more.
+ */
 function leaveCancelledRecovery(
   input: StartInput,
   current: BrokerNetwork,
@@ -152,7 +168,10 @@ function leaveCancelledRecovery(
   });
 }
 
-/** Returns the input without the brokers of a cancelled recovery. Members that wait at those brokers look like a newer cluster, and would keep each other there. */
+/**
+ * Returns the input without the brokers of a cancelled recovery. Members that wait at those brokers look like
+ * a newer cluster, and would keep each other there.
+ */
 function withoutCancelledBrokers(input: StartInput): StartInput {
   const { responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
@@ -183,10 +202,16 @@ function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): {
   return { url: probe.url, problem: "problem" in probe ? probe.problem : undefined };
 }
 
-/** What is known of a cluster's brokers. An incoming connection reveals only their name, and a server info also their ancestors. */
+/**
+ * What is known of a cluster's brokers. An incoming connection reveals only their name, and a server info
+ * also their ancestors.
+ */
 type BrokerIdentity = BrokerName & Partial<Pick<BrokerNetwork, "ancestors">>;
 
-/** Ranks brokers by age: a later cluster has a higher generation. Each recovery adds an ancestor, and a forced or recovered cluster renames its brokers. */
+/**
+ * Ranks brokers by age: a later cluster has a higher generation. Each recovery adds an ancestor, and a forced
+ * or recovered cluster renames its brokers.
+ */
 function generationOf({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity): number {
   return ancestors.length + Number(brokerCluster !== cluster);
 }

@@ -1,17 +1,21 @@
 import type { LogEnd } from "@quorate/lineage";
 import type { Identity } from "../record";
 
-/** What the subdirectory `member` holds. The *marker* of a takeover, an empty directory `logEndAtTakeover-over-ID`, doesn't count as contents. */
+/**
+ * What the subdirectory `member` holds. The *marker* of a takeover, an empty directory
+ * `logEndAtTakeover-over-ID`, doesn't count as contents.
+ */
 export type MemberDirContents = "nothing" | "etcd" | "quorate" | "other";
 
 type Ids = Pick<Identity, "memberId" | "clusterId">;
 
 /**
- * What is in a data directory. Operators replace or remove its directory `member` as they do for etcd. After a takeover, `member` has etcd's
- * files, and Quorate's directory lies beside it.
+ * What is in a data directory. Operators replace or remove its directory `member` as they do for etcd. After
+ * a takeover, `member` has etcd's files, and Quorate's directory lies beside it.
  *
- * Some fields are costly or can't be read in every directory, so each may be read only when it is needed. Times are milliseconds since 1970.
- * A wrong clock or a copy falsifies them, so they decide only in directories without markers.
+ * Some fields are costly or can't be read in every directory, so each may be read only when it is needed.
+ * Times are milliseconds since 1970. A wrong clock or a copy falsifies them, so they decide only in
+ * directories without markers.
  */
 export interface DataDirectoryState {
   /** The path of the directory into which a restore did not finish, if there is one. */
@@ -27,7 +31,10 @@ export interface DataDirectoryState {
   readonly memberDirAddedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
   readonly lastRanAt: number | undefined;
-  /** Whether the last start put a marker on etcd's restored database, if the directory had one. A database without that marker then arrived later. */
+  /**
+   * Whether the last start put a marker on etcd's restored database, if the directory had one. A database
+   * without that marker then arrived later.
+   */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
   /** Quorate's own subdirectory. `undefined` if no takeover has begun here. */
@@ -44,9 +51,15 @@ export interface EtcdFiles {
         readonly snapshots: readonly LogEnd[];
       }
     | undefined;
-  /** Where etcd's data end. That is past the end of its log if a leader has just sent a snapshot. `undefined` if they can't be read. */
+  /**
+   * Where etcd's data end. That is past the end of its log if a leader has just sent a snapshot. `undefined`
+   * if they can't be read.
+   */
   readonly end: LogEnd | undefined;
-  /** Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen it. */
+  /**
+   * Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen
+   * it.
+   */
   readonly hasRestoreMarker: boolean;
   /** When etcd's log was last written. */
   readonly lastRanAt: number;
@@ -60,7 +73,10 @@ export interface EtcdFiles {
 export interface TakeoverDirectory {
   /** Whether `member` contains the marker of this takeover. */
   readonly hasMarker: boolean;
-  /** Whether this takeover has put its marker into `member`. A `member` without the marker is then a different directory. */
+  /**
+   * Whether this takeover has put its marker into `member`. A `member` without the marker is then a different
+   * directory.
+   */
   readonly expectsMarker: boolean;
   /** Whether the takeover has come so far that the member no longer needs etcd's files. */
   readonly hasData: boolean;

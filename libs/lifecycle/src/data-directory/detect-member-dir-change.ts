@@ -2,7 +2,10 @@ import { compareLogEnds } from "@quorate/lineage";
 import type { DataDirectoryState, TakeoverDirectory } from "./data-directory-state";
 import { hasIgnoredReplacement, wasRenamedByOperator } from "../migrations";
 
-/** What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides which data the member has. */
+/**
+ * What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides
+ * which data the member has.
+ */
 export type DirectoryVerdict =
   | { readonly kind: "unchanged" }
   /** The rest of the data directory is out of date, and is quarantined. */
@@ -37,7 +40,10 @@ const UNCHANGED: DirectoryVerdict = { kind: "unchanged" };
 const REMOVED: DirectoryVerdict = { kind: "outdated", change: "removed" };
 const REPLACED: DirectoryVerdict = { kind: "outdated", change: "replaced" };
 const MIXED = refused({ kind: "mixed" });
-/** The term in which a restored log ends, both with etcd's restore and with Quorate's. The first leader begins the next term. */
+/**
+ * The term in which a restored log ends, both with etcd's restore and with Quorate's. The first leader begins
+ * the next term.
+ */
 export const RESTORED_TERM = 1;
 /** Files whose times are closer than this may have been copied or touched by one command. */
 const TIMESTAMP_TOLERANCE_MS = 1000;
@@ -49,7 +55,10 @@ export function detectMemberDirChange(state: DataDirectoryState, flags: Director
   return takeover === undefined ? classifyNative(state, flags) : classifyTakenOver(state, takeover, flags);
 }
 
-/** Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside it says whose they are. */
+/**
+ * Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside
+ * it says whose they are.
+ */
 function classifyNative(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
   const { storedIdentity, contents } = state;
   if (storedIdentity === undefined || contents === "other") return UNCHANGED;
@@ -68,7 +77,10 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
   return hasSameIds ? UNCHANGED : REPLACED;
 }
 
-/** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and are valid as long as `member` has their marker. */
+/**
+ * Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and
+ * are valid as long as `member` has their marker.
+ */
 function classifyTakenOver(
   state: DataDirectoryState,
   takeover: TakeoverDirectory,
@@ -115,8 +127,8 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
     (comparison !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0)
   )
     return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
-  // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
-  // same entry.
+  // The log ends where it did at the takeover. It may still be a new restore, because the logs of all
+  // restores of one cluster end at the same entry.
   if (!isRestored || etcd.hasRestoreMarker) return UNCHANGED;
   if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
   if (!takeover.hasOriginalTimes) return UNCHANGED;
@@ -129,7 +141,8 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   if (takeover.hasData)
     return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
-  // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
+  // A member that has promised nothing in the takeover's ballot may begin again, because no other member
+  // relies on it.
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };

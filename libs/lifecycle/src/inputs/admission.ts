@@ -7,7 +7,10 @@ export interface AdmissionRequest {
   readonly requestedRole: RequestedRole;
   /** The cluster to which the member belongs, if it knows that. */
   readonly clusterId?: bigint | undefined;
-  /** The member id in the data that the member still has. A member that an operator has removed must not come back by itself. */
+  /**
+   * The member id in the data that the member still has. A member that an operator has removed must not come
+   * back by itself.
+   */
   readonly formerId?: bigint | undefined;
   /** The last log entry that the member's old data know to be committed. */
   readonly committed?: LogEnd | undefined;
@@ -20,7 +23,10 @@ export type AdmissionVerdict =
   | { readonly kind: "wait"; readonly why: string }
   /** The id was removed from the cluster. The member must ask with a new one. */
   | { readonly kind: "expired"; readonly why: string }
-  /** The request is refused until an operator acts. The leader formats `why` from `cause`, and sends only the text. */
+  /**
+   * The request is refused until an operator acts. The leader formats `why` from `cause`, and sends only the
+   * text.
+   */
   | { readonly kind: "refused"; readonly why: string; readonly cause?: AdmissionRefusal };
 
 /** The id and the name by which the leader's messages refer to a member. */
@@ -42,7 +48,10 @@ export type AdmissionRefusal =
   | { readonly kind: "name-taken"; readonly holder: NamedMember; readonly peerUrls: readonly string[] }
   | { readonly kind: "name-ambiguous"; readonly name: string }
   | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isUnresponsive: boolean }
-  /** The member list assigns the requester's peer URL to `owner`, which runs elsewhere. `first` is the member whose entry must be corrected first. */
+  /**
+   * The member list assigns the requester's peer URL to `owner`, which runs elsewhere. `first` is the member
+   * whose entry must be corrected first.
+   */
   | {
       readonly kind: "url-outdated";
       readonly holder: NamedMember;

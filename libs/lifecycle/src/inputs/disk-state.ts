@@ -4,7 +4,8 @@ import type { Identity, MemberRecord } from "../record";
  * Work that a start must finish before it may read the data.
  * - "settling": an operator may have replaced `member/`.
  * - "quarantine": a kill has interrupted the move of old data.
- * - "initial-backup": the initial members have agreed on a new cluster, and this one has not restored its first data yet.
+ * - "initial-backup": the initial members have agreed on a new cluster, and this one has not restored its
+ *   first data yet.
  * - "recovery-in-place": the data go on under the id of a recovered cluster.
  * - "recovery-by-restore": `quorate recover` has restored a copy beside the data, which it replaces.
  */
@@ -16,7 +17,10 @@ export interface DiskState {
   /** The raft-node's directory, for messages. */
   readonly path: string;
   readonly unfinished?: UnfinishedWork | undefined;
-  /** What the directory holds. "member" is a log with which the member may have voted. "unused-log" is left by a first start that ended before the member could vote. */
+  /**
+   * What the directory holds. "member" is a log with which the member may have voted. "unused-log" is left by
+   * a first start that ended before the member could vote.
+   */
   readonly contents:
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
   readonly record: MemberRecord;
@@ -29,7 +33,9 @@ export interface DiskState {
   readonly etcd?: Pick<Identity, "memberId" | "clusterId" | "cluster" | "peers"> | undefined;
 }
 
-/** What a member recorded when it found its data corrupt. It is fenced until the corrupt part is quarantined. */
+/**
+ * What a member recorded when it found its data corrupt. It is fenced until the corrupt part is quarantined.
+ */
 export interface Corruption {
   readonly part: "state" | "log";
   readonly why: string;

@@ -1,7 +1,9 @@
 /**
  * The messages that members and their brokers exchange.
  *
- * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different names, and refuse to connect. All that one then learns of the other is its *server info*, the NATS `INFO` line at the start of a connection, and the name under which it dials.
+ * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different
+ * names, and refuse to connect. All that one then learns of the other is its *server info*, the NATS `INFO`
+ * line at the start of a connection, and the name under which it dials.
  */
 import type { Ancestor, ClusterIdentity, Lineage } from "@quorate/lineage";
 import type { BootstrapAgreement, VacatedAddress } from "../record";
@@ -9,7 +11,10 @@ import type { BootstrapAgreement, VacatedAddress } from "../record";
 export interface BrokerName {
   /** The name of the cluster. */
   readonly cluster: string;
-  /** The NATS cluster name. Brokers connect only if it is equal. It is the name of the cluster, followed by the cluster id if the cluster was forced or recovered. */
+  /**
+   * The NATS cluster name. Brokers connect only if it is equal. It is the name of the cluster, followed by
+   * the cluster id if the cluster was forced or recovered.
+   */
   readonly brokerCluster: string;
 }
 
@@ -47,7 +52,10 @@ export interface PeerLeaderNotice extends PeerGossip {
 export interface PeerGossip {
   /** The addresses that the sender, or any of its peers, has moved away from. */
   readonly vacated?: readonly VacatedAddress[] | undefined;
-  /** A *rival* is another cluster of the same name that may have a leader. This is one that the sender has seen itself. */
+  /**
+   * A *rival* is another cluster of the same name that may have a leader. This is one that the sender has
+   * seen itself.
+   */
   readonly rival?: OtherCluster | undefined;
   readonly sideReport?: SideReport | undefined;
   /** Set if a recovery has made the sender's cluster, and the sender knows of no client write since. */
@@ -58,7 +66,8 @@ export interface PeerGossip {
 export interface SideReport {
   /**
    * From the predecessor, which has taken writes since the recovery:
-   * - "outlived": it has all that the successor began with, and has a leader. So the successor can go back to it.
+   * - "outlived": it has all that the successor began with, and has a leader. So the successor can go back to
+   *   it.
    * - "leaderless": the same without a leader, so nobody could go back to it.
    * - "fenced": it has stopped serving.
    *
@@ -102,9 +111,16 @@ export interface OtherCluster {
   readonly isUnrelated?: boolean | undefined;
   /** Set if this member stays ready, as when the other cluster may have no leader. */
   readonly mayBeIdle?: boolean | undefined;
-  /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
+  /**
+   * Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two
+   * the other cluster is.
+   */
   readonly twin?: "original" | "copy" | undefined;
-  /** Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a split brain it says what this side does: "held" (it is fenced) or "serving". "cancelling" means that the other cluster has taken no write, and returns to this one by itself. */
+  /**
+   * Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a
+   * split brain it says what this side does: "held" (it is fenced) or "serving". "cancelling" means that the
+   * other cluster has taken no write, and returns to this one by itself.
+   */
   readonly split?: "held" | "serving" | "cancelling" | undefined;
   /** Set if members were restored to different points: all clusters that they have begun, this one first. */
   readonly restorePoints?: readonly RestoredSide[] | undefined;
@@ -142,7 +158,10 @@ export type InitialMemberResponse =
     }
   | {
       readonly kind: "begun";
-      /** The bootstrap agreement. `undefined` if the responder's record has none, as after a restore, or if it joined later. */
+      /**
+       * The bootstrap agreement. `undefined` if the responder's record has none, as after a restore, or if it
+       * joined later.
+       */
       readonly agreement: BootstrapAgreement | undefined;
       /** How much data the responder has. `undefined` while it is still starting. */
       readonly copy: CopyStatus | undefined;

@@ -12,20 +12,29 @@ import type {
   SideReport,
 } from "./messages";
 
-/** A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the response. `about` names the field of {@link QueryResponses} that takes the response. */
+/**
+ * A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the
+ * response. `about` names the field of {@link QueryResponses} that takes the response.
+ */
 export type HostQuery =
   | {
       readonly about: "serverInfos";
       readonly urls: readonly string[];
       readonly purpose: ProbePurpose;
-      /** The URLs for which the probe must wait, because a slow broker there must not be taken for an absent one. */
+      /**
+       * The URLs for which the probe must wait, because a slow broker there must not be taken for an absent
+       * one.
+       */
       readonly waitsFor?: readonly string[];
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   /** `requiredIds` are the members to query in any case. */
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "initialMembers"; readonly self: bigint }
-  /** Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted now. */
+  /**
+   * Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted
+   * now.
+   */
   | {
       readonly about: "admission" | "dryRun";
       readonly leader: PeerLeaderNotice;
@@ -41,7 +50,11 @@ export type HostQuery =
   | { readonly about: "ownData"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
   | { readonly about: "diskSpace"; readonly part: Corruption["part"] };
 
-/** Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also probes this member's own addresses, at which this process doesn't listen yet. */
+/**
+ * Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't
+ * wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also
+ * probes this member's own addresses, at which this process doesn't listen yet.
+ */
 export type ProbePurpose = "start" | "check" | "find" | "join";
 
 /** The host's response to each kind of {@link HostQuery}. */
@@ -49,7 +62,10 @@ export interface QueryResponses {
   readonly serverInfos: readonly (PeerServerInfo | ServerInfoFailure)[];
   /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
-  /** What members of other clusters have reported in those connection attempts. It arrives together with `callers`. */
+  /**
+   * What members of other clusters have reported in those connection attempts. It arrives together with
+   * `callers`.
+   */
   readonly sideReports: readonly SideReport[];
   readonly initialMembers: readonly QueriedInitialMember[];
   /** The leader notices of all members that run on the same brokers, of whatever cluster. */
@@ -58,12 +74,18 @@ export interface QueryResponses {
   readonly members: MemberList | "unconfirmed";
   /** The member list as each running member has applied it. */
   readonly reports: readonly MemberReport[];
-  /** Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap agreement names a directory of this member. "unknown" means that no queried member lists it. */
+  /**
+   * Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap
+   * agreement names a directory of this member. "unknown" means that no queried member lists it.
+   */
   readonly runHistory: "has-run" | "has-founded" | "never-ran" | "unknown";
   readonly admission: AdmissionVerdict & { readonly requestedId: bigint };
   readonly dryRun: AdmissionVerdict;
   readonly ownData: OwnData | "unreadable";
-  /** The owner and the end of this member's log, which costs much less than `ownData`. `readAt` is in milliseconds since 1970. */
+  /**
+   * The owner and the end of this member's log, which costs much less than `ownData`. `readAt` is in
+   * milliseconds since 1970.
+   */
   readonly log:
     | {
         readonly memberId: bigint;
@@ -79,11 +101,17 @@ export interface QueryResponses {
   readonly diskSpace: { readonly problem: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
-  /** The result of checking `--initial-backup`. It is "allowed" if its store has no later backups, except those that the operator has chosen to ignore. */
+  /**
+   * The result of checking `--initial-backup`. It is "allowed" if its store has no later backups, except
+   * those that the operator has chosen to ignore.
+   */
   readonly initialBackup: "allowed" | OldInitialBackup;
 }
 
-/** An `--initial-backup` that is not, or may not be, the newest state. Either `newest` is the id of the newest backup, or `doubt` says why the backups don't show which that is. */
+/**
+ * An `--initial-backup` that is not, or may not be, the newest state. Either `newest` is the id of the newest
+ * backup, or `doubt` says why the backups don't show which that is.
+ */
 export interface OldInitialBackup {
   readonly kind: "old-initial-backup";
   readonly backupId: string;
@@ -121,7 +149,9 @@ export interface MemberReport extends MemberList {
   readonly appliedIndex: number;
 }
 
-/** The data of a stopped member, with every entry of its log applied. Times are in milliseconds since 1970. */
+/**
+ * The data of a stopped member, with every entry of its log applied. Times are in milliseconds since 1970.
+ */
 export interface OwnData {
   readonly last: LogEnd;
   readonly committed: LogEnd;
@@ -138,6 +168,9 @@ export interface OwnData {
   readonly fork?: LogEnd | undefined;
   /** Set if the log certainly lacks the entry at `fork`. */
   readonly lacksFork?: boolean | undefined;
-  /** An upper bound for the time of the last client write after `fork`. `undefined` if the log has no such write. */
+  /**
+   * An upper bound for the time of the last client write after `fork`. `undefined` if the log has no such
+   * write.
+   */
   readonly lastWriteAt?: number | undefined;
 }

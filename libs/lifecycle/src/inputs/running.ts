@@ -31,7 +31,10 @@ export interface ReviewInput extends RunningMember {
   readonly hasRecoveryIntent?: boolean;
   /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
   readonly isDialedByClone?: boolean | undefined;
-  /** The responses that the host has collected for this review. `initialMembers` has those of the other voters, which are queried only while this member has no leader. */
+  /**
+   * The responses that the host has collected for this review. `initialMembers` has those of the other
+   * voters, which are queried only while this member has no leader.
+   */
   readonly responses: Partial<
     Pick<QueryResponses, "initialMembers" | "notices" | "serverInfos" | "callers" | "sideReports">
   >;

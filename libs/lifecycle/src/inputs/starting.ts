@@ -18,7 +18,10 @@ export interface StartInput {
   readonly takeover: TakeoverOutcome | undefined;
   /** Milliseconds since this process began to decide. */
   readonly elapsedMs: number;
-  /** Milliseconds since the process connected to `network`. Its broker has seen incoming connections only since then. */
+  /**
+   * Milliseconds since the process connected to `network`. Its broker has seen incoming connections only
+   * since then.
+   */
   readonly connectedMs: number;
   readonly randomIds: RandomIds;
 }
@@ -32,8 +35,8 @@ export interface BrokerNetwork extends BrokerName {
   /** Peer URLs that must not be dialed, even if the flags name them. */
   readonly blockedUrls?: readonly string[] | undefined;
   /**
-   * Set if no address of `--join` answered, but a broker of this cluster dialed this process. That broker may only be looking for a former
-   * member that had the same address.
+   * Set if no address of `--join` answered, but a broker of this cluster dialed this process. That broker may
+   * only be looking for a former member that had the same address.
    */
   readonly isFromIncomingConnection?: boolean | undefined;
 }
@@ -42,8 +45,8 @@ export interface BrokerNetwork extends BrokerName {
 export type TakeoverOutcome =
   | { readonly kind: "done" }
   /**
-   * The other members use the cluster name `cluster`, so this one must change to it. `gaveUpPreferredName`: this member's name comes first
-   * in the alphabet, but the others did not change to it.
+   * The other members use the cluster name `cluster`, so this one must change to it. `gaveUpPreferredName`:
+   * this member's name comes first in the alphabet, but the others did not change to it.
    */
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
@@ -51,6 +54,9 @@ export type TakeoverOutcome =
 export interface RandomIds {
   readonly directoryId: string;
   readonly memberId: bigint;
-  /** Ids for a forced cluster: `renamed` if it gets a new name, and `separated` if it keeps its name, so that its brokers must differ from those of its former members. */
+  /**
+   * Ids for a forced cluster: `renamed` if it gets a new name, and `separated` if it keeps its name, so that
+   * its brokers must differ from those of its former members.
+   */
   readonly clusterId: { readonly renamed: bigint; readonly separated: bigint };
 }

@@ -11,7 +11,10 @@ export type AdmissionOutcome =
   /** The leader has not decided yet. `step` makes a query, or waits. */
   | { readonly kind: "pending"; readonly step: Step };
 
-/** Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an id that it had before. */
+/**
+ * Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an
+ * id that it had before.
+ */
 export function needsNewId(input: StartInput): boolean {
   return input.flags.mustJoin || hasAbandonedFormerId(input);
 }
@@ -54,7 +57,8 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.explic
 function findStoredId({ directory: { record }, responses: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
-  // An admitted record without a directory id has lost files. So the member may have voted under this id already.
+  // An admitted record without a directory id has lost files. So the member may have voted under this id
+  // already.
   if (membership.state === "admitted" && directoryId === undefined) return undefined;
   const isRemoved = admission?.kind === "expired" && admission.requestedId === membership.memberId;
   return isRemoved ? undefined : membership.memberId;
@@ -67,13 +71,15 @@ export function chooseRequestedRole(input: StartInput): RequestedRole {
   const isRejoining = addresses.rejoin !== undefined;
   // A recovered cluster begins with one voter, and wants its former members back.
   if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(input))) {
-    // A quarantine takes the whole record of a separate raft-node, so only the quarantined directory shows that it was a member.
+    // A quarantine takes the whole record of a separate raft-node, so only the quarantined directory shows
+    // that it was a member.
     const wasMember =
       isRejoining ||
       membership.state === "active" ||
       (flags.isSeparateNode && directory.hasQuarantined === true) ||
       flags.requestedRole === "return";
-    // A former member that the operator has removed since a failover must not take a vote back to the lost site.
+    // A former member that the operator has removed since a failover must not take a vote back to the lost
+    // site.
     return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
   }
   return network?.isFromIncomingConnection === true ? "return" : flags.requestedRole;

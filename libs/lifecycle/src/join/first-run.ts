@@ -9,9 +9,11 @@ import { ask, wait, write, type Step } from "../step";
 type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
 
 /**
- * Lets a member without data run under these ids. First it stores who it is, with the lineage that it learns from its peers.
+ * Lets a member without data run under these ids. First it stores who it is, with the lineage that it learns
+ * from its peers.
  *
- * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
+ * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial
+ *   members, the flags, etcd or the list of members.
  */
 export function startFirstRun(input: StartInput, ids: Ids, idSource: "admitted" | "listed" = "listed"): Step {
   const { flags, directory } = input;
@@ -63,7 +65,8 @@ function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
   // The list of members may have come from either of two clusters with this id.
   if (others.some((other) => !isOfCluster(other, trusted!.lineage))) return wait({ kind: "two-clusters" });
   const lineage: Lineage = trusted?.lineage ?? { ...newRecord.lineage!, ancestors: network?.ancestors ?? [] };
-  // The member will get the list of members, which in a clone of a cluster has the addresses of the originals.
+  // The member will get the list of members, which in a clone of a cluster has the addresses of the
+  // originals.
   const vacated = mergeVacated(responses.notices.filter((notice) => isOfCluster(notice, lineage)));
   return write(
     withAddresses({ ...newRecord, lineage }, { vacated: vacated.length > 0 ? vacated : undefined }),
@@ -71,7 +74,9 @@ function storeIdentity(input: StartInput, ids: Ids, isAdmitted: boolean): Step {
   );
 }
 
-/** Returns the leader notices from which this member may take the lineage of the cluster that gave it its id. */
+/**
+ * Returns the leader notices from which this member may take the lineage of the cluster that gave it its id.
+ */
 function trustedNotices(
   notices: readonly PeerLeaderNotice[],
   clusterId: bigint,
@@ -83,7 +88,8 @@ function trustedNotices(
     return notices.filter(hasThisId);
   const { notice: leader } = leaderLookup;
   if (isAdmitted) return [leader];
-  // The id comes from a member list. Another cluster's leader may have confirmed that list and be unresponsive by now, while its followers still name it.
+  // The id comes from a member list. Another cluster's leader may have confirmed that list and be
+  // unresponsive by now, while its followers still name it.
   const ledByOther = notices.filter((notice) => (notice.leader ?? leader.sender) !== leader.sender);
   return [leader, ...ledByOther.filter(hasThisId)];
 }

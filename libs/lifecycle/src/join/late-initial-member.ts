@@ -6,10 +6,16 @@ import { joinRestoredCluster } from "./restored-cluster";
 
 /** The evidence that the cluster has run without this initial member's current data directory. */
 export interface EarlierRun {
-  /** True if this initial member was part of the cluster, and has lost its disk. False if that is unknown, and only the member list can show it. */
+  /**
+   * True if this initial member was part of the cluster, and has lost its disk. False if that is unknown, and
+   * only the member list can show it.
+   */
   readonly hasLostData: boolean;
   readonly copies: readonly MemberWithData[];
-  /** A running member could not say whether this one has lost its disk, because another process has responded under its id. */
+  /**
+   * A running member could not say whether this one has lost its disk, because another process has responded
+   * under its id.
+   */
   readonly isResponseHidden?: boolean;
 }
 
@@ -40,12 +46,15 @@ function joinAsMember(
   if (self === undefined || hasEverStarted(self) || (initialMember !== undefined && hasLostData))
     return healOrRefuse(input, self?.id);
   if (initialMember !== undefined && isResponseHidden === true) return undefined;
-  // This initial member has never run, but it starts as a joining member. If two empty members started as initial members, they could elect one of
-  // themselves, although the third initial member has restored data.
+  // This initial member has never run, but it starts as a joining member. If two empty members started as
+  // initial members, they could elect one of themselves, although the third initial member has restored data.
   return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
 }
 
-/** Decides for a late initial member that is a separate raft-node. Its brokers don't let it request a confirmed member list. */
+/**
+ * Decides for a late initial member that is a separate raft-node. Its brokers don't let it request a
+ * confirmed member list.
+ */
 function joinAsRaftNode(
   input: StartInput,
   memberId: bigint,
@@ -56,8 +65,8 @@ function joinAsRaftNode(
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;
   if (hasLostData || input.flags.explicitIds !== undefined) return healOrRefuse(input, memberId);
-  // No agreement names this initial member, so it may have been left out, or removed and added again. But an initial member that runs and was slow to
-  // answer may know that this directory is the agreed one.
+  // No agreement names this initial member, so it may have been left out, or removed and added again. But an
+  // initial member that runs and was slow to answer may know that this directory is the agreed one.
   const isResponseLate = initialMembers.some(
     ({ id, response }) => response === undefined && notices.some(({ sender }) => sender === id),
   );

@@ -21,7 +21,10 @@ import {
 import type { QueryResponses, MemberReport } from "../inputs";
 import { reportForAwaitedVoter } from "./listed-member";
 
-/** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */
+/**
+ * `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital
+ * is a learner.
+ */
 function report(from: string, members: string, appliedIndex = 5): MemberReport {
   const idOf = (name: string) => BigInt(name.toLowerCase().charCodeAt(0));
   const entries = Array.from(members, (name) => ({

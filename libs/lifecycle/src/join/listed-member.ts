@@ -1,8 +1,10 @@
 /**
- * Decides for an empty directory whose member may be in the cluster's list already, because a person has added it or it is a late initial member.
+ * Decides for an empty directory whose member may be in the cluster's list already, because a person has
+ * added it or it is a late initial member.
  *
- * Its flags stay the same at later starts. So an empty directory may mean its first start or lost data, and its peers must tell which. A
- * member that has run before has forgotten its votes, and must not come back under its id.
+ * Its flags stay the same at later starts. So an empty directory may mean its first start or lost data, and
+ * its peers must tell which. A member that has run before has forgotten its votes, and must not come back
+ * under its id.
  */
 import { hasVote, majorityOf } from "@quorate/quorum";
 import { listedPeerUrls } from "../advice";
@@ -39,12 +41,14 @@ function joinById(
   const { flags, directory, responses, randomIds } = input;
   const { notices, runHistory } = responses;
   const keepId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
-  // An interrupted first start resumes, unless the member has since run in another directory, such as the mount point of this one.
+  // An interrupted first start resumes, unless the member has since run in another directory, such as the
+  // mount point of this one.
   const isResumed = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
   const peers = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
   if (isResumed && peers.length === 0) return keepId();
-  // Only the cluster's members know the random mark of its lineage. Without the mark, this member would accept messages from any cluster with the same id.
+  // Only the cluster's members know the random mark of its lineage. Without the mark, this member would
+  // accept messages from any cluster with the same id.
   if (peers.length === 0)
     return wait({
       kind: "cluster-silent",
@@ -54,7 +58,8 @@ function joinById(
     });
   if (runHistory === undefined)
     return ask({ about: "runHistory", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
-  // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
+  // An initial member gives its directory an id before the others agree on it. So a directory without one is
+  // not the agreed one.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
   // Without a leader, the majority may need this member.
@@ -70,7 +75,10 @@ function joinById(
   return outcome.kind === "granted" ? joinUnderNewId(input) : keepId();
 }
 
-/** Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer URL of `member add`. */
+/**
+ * Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer
+ * URL of `member add`.
+ */
 export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   const { flags, responses } = input;
   const { notices, reports, runHistory } = responses;
@@ -85,7 +93,8 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
     list?.members.find(({ id }) => id === initialMemberId) ??
     list?.members.find((member) => hasOwnUrls(input, member));
   if (self !== undefined && runHistory === "has-founded") return healOrRefuse(input, self.id);
-  // "unknown" would pass for a first start, but the members that list this one may only have been slow to answer.
+  // "unknown" would pass for a first start, but the members that list this one may only have been slow to
+  // answer.
   if (self !== undefined && runHistory !== "unknown")
     return joinById(input, { memberId: self.id, clusterId: list!.clusterId });
   if (self === undefined && list !== undefined && notices.some(isFromLeader))
@@ -103,7 +112,8 @@ export function healOrRefuse(input: StartInput, formerId: bigint | undefined): S
   if (notices === undefined) return ask({ about: "notices" });
   // A recovered cluster takes its former members back also without `--auto-heal`.
   if (input.flags.autoHeal || isClusterRecovered(input)) return joinUnderNewId(input);
-  // Only the notices tell a recovered cluster from a forced one. They may have been asked for before the brokers were connected.
+  // Only the notices tell a recovered cluster from a forced one. They may have been asked for before the
+  // brokers were connected.
   if (notices.length === 0 && isAtRenamedBrokers(input)) return wait();
   return refuse(
     formerId === undefined ? { kind: "not-listed" } : { kind: "has-run-before", memberId: formerId },
@@ -113,7 +123,8 @@ export function healOrRefuse(input: StartInput, formerId: bigint | undefined): S
 /**
  * Returns the member list, or the step that queries it.
  *
- * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that `isAwaited` selects.
+ * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that
+ *   `isAwaited` selects.
  */
 export function queryMemberList(
   { responses }: StartInput,
@@ -127,11 +138,12 @@ export function queryMemberList(
 }
 
 /**
- * Finds a list of members for an empty voter without which the cluster has no majority. Usually a majority confirms the list, but here none
- * can before this voter runs. So, as in etcd, the voter goes by the list that the running members have applied.
+ * Finds a list of members for an empty voter without which the cluster has no majority. Usually a majority
+ * confirms the list, but here none can before this voter runs. So, as in etcd, the voter goes by the list
+ * that the running members have applied.
  *
- * @returns The newest report, if the answering voters are no majority, but would be one together with the voter that `isSelf` selects and
- *   the other voters that have never run.
+ * @returns The newest report, if the answering voters are no majority, but would be one together with the
+ *   voter that `isSelf` selects and the other voters that have never run.
  */
 export function reportForAwaitedVoter(
   reports: readonly MemberReport[],

@@ -1,7 +1,10 @@
 /**
  * Lets an empty member start under the id that a restore on another machine has listed for it.
  *
- * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the member list. So a listed member may start under its listed id if the running members respond that it has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
+ * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm
+ * the member list. So a listed member may start under its listed id if the running members respond that it
+ * has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its
+ * disk, because a cluster stays a restored one after its first election.
  */
 import type { StartInput, ListedMember } from "../inputs";
 import { isOfCluster } from "../observations";
@@ -13,7 +16,8 @@ import { hasOwnUrls, newestReport } from "./listed-member";
  * Returns the next step of an empty member that a restored cluster lists.
  *
  * @param ownId The id that the flags give this member, if they do.
- * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been requested yet.
+ * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been
+ *   requested yet.
  */
 export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
   const { flags, responses } = input;

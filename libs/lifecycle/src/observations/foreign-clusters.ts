@@ -5,11 +5,20 @@ import { findOriginal, successfulProbes, withoutOriginals } from "./server-infos
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
-/** Another cluster of the same name that is no successor of this one. `where` is the peer URL or the name of one of its members. */
+/**
+ * Another cluster of the same name that is no successor of this one. `where` is the peer URL or the name of
+ * one of its members.
+ */
 export type ForeignCluster =
-  /** A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it has kept serving. */
+  /**
+   * A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it
+   * has kept serving.
+   */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
-  /** Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore has left behind. */
+  /**
+   * Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore
+   * has left behind.
+   */
   | { readonly kind: "unrelated"; readonly where: string; readonly mayHaveLeader: boolean }
   /** This cluster runs on a clone of that one's data. */
   | { readonly kind: "original"; readonly where: string }
@@ -59,7 +68,8 @@ function classifyForeignCluster(
   const { flags, cluster, lineage, record } = input;
   const isThatCluster = (clusterId: bigint): boolean =>
     flags.brokerClusterName(cluster, clusterId) === name.brokerCluster;
-  // A predecessor reports only to the members that it knows. One that has joined later learns of it from a peer's response.
+  // A predecessor reports only to the members that it knows. One that has joined later learns of it from a
+  // peer's response.
   const hasPeerResponded = peerNotices(input).some(
     ({ sideReport }) => sideReport?.state === "used" && isThatCluster(sideReport.about),
   );
@@ -67,8 +77,8 @@ function classifyForeignCluster(
   const ancestor = lineage.ancestors.find(({ clusterId }) => isThatCluster(clusterId));
   if (ancestor !== undefined) return { kind: "predecessor", where, yields: continuesLog(ancestor) };
 
-  // A server info doesn't say whether its cluster has a leader, so the rest is a guess. Members that were left behind have one only if they
-  // are a majority. Any other forced or recovered cluster begins with one.
+  // A server info doesn't say whether its cluster has a leader, so the rest is a guess. Members that were
+  // left behind have one only if they are a majority. Any other forced or recovered cluster begins with one.
   const names = new Set(running.map((serverInfo) => serverInfo.name));
   const { forcedFrom } = record.addresses;
   if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isThatCluster(forcedFrom.clusterId)) {

@@ -1,4 +1,5 @@
-// What can a member see of other clusters? This is the adapter from broker names, greetings and notices to typed observations.
+// What can a member see of other clusters? This is the adapter from broker names, greetings and notices to
+// typed observations.
 export * from "./at-start";
 export { parseClusterIdSuffix, successfulProbes, safeUrlsToDial } from "./server-infos";
 export * from "./leaders";

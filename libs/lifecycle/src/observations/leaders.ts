@@ -21,7 +21,8 @@ export function isFromLeader({ sender, leader }: PeerLeaderNotice): boolean {
 /**
  * Returns the notice of the leader that a request must go to.
  *
- * @param clusterIdentity The requester's cluster. If `undefined`, it takes whatever cluster runs, if only one has a leader.
+ * @param clusterIdentity The requester's cluster. If `undefined`, it takes whatever cluster runs, if only one
+ *   has a leader.
  */
 export function findLeader(
   notices: readonly PeerLeaderNotice[],

@@ -3,7 +3,10 @@ import type { PeerLeaderNotice, OtherCluster, ReviewInput, RunningMember } from 
 import type { VacatedAddress } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 
-/** What the other members of this member's cluster report. Some of them may reach a cluster that this member can't. */
+/**
+ * What the other members of this member's cluster report. Some of them may reach a cluster that this member
+ * can't.
+ */
 export interface PeerObservations {
   readonly hasLeader: boolean;
   /** Whether none of the peers knows of a client write since the recovery. */
@@ -49,7 +52,10 @@ export function advertisedPeerUrls(input: ReviewInput): string[] {
   return peerNotices(input).flatMap(({ peerUrls = [] }) => peerUrls);
 }
 
-/** Returns the peer URLs in the list of members. A member that has just joined has no list yet, and goes by its record. */
+/**
+ * Returns the peer URLs in the list of members. A member that has just joined has no list yet, and goes by
+ * its record.
+ */
 export function listedUrls({ record, members }: Pick<RunningMember, "record" | "members">): string[] {
   const listed = members.flatMap(({ peerUrls }) => peerUrls);
   return listed.length > 0 ? listed : [...(record.identity?.peers ?? []), ...(record.addresses.rejoin ?? [])];

@@ -1,6 +1,7 @@
 /**
- * Each restore point begins a cluster of its own, so members of different points never mix their logs. But a majority of them serves, and
- * to it the other members look lost. The usual advice, to empty those, could destroy the state that the operator has wanted.
+ * Each restore point begins a cluster of its own, so members of different points never mix their logs. But a
+ * majority of them serves, and to it the other members look lost. The usual advice, to empty those, could
+ * destroy the state that the operator has wanted.
  */
 import { hexId } from "@quorate/base";
 import { supersedes, type Lineage } from "@quorate/lineage";
@@ -39,7 +40,8 @@ export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
       !supersedes(lineage, notice.lineage!) &&
       (isFromFreshRestore(notice) || isFreshRestore(input)),
   );
-  // Stopping such a member doesn't resolve the conflict. It counts until it joins this cluster, or is removed.
+  // Stopping such a member doesn't resolve the conflict. It counts until it joins this cluster, or is
+  // removed.
   const stopped = (input.otherRestores ?? []).filter(
     (notice) =>
       isFromFreshRestore(notice) &&

@@ -12,7 +12,10 @@ export function parseClusterIdSuffix({ cluster, brokerCluster }: BrokerName): bi
   return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }
 
-/** Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern its clone. */
+/**
+ * Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern
+ * its clone.
+ */
 export function withoutOriginals(
   serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,
@@ -20,7 +23,10 @@ export function withoutOriginals(
   return serverInfos.filter(({ url }) => !vacatedUrls(addresses).includes(url));
 }
 
-/** Returns the vacated address at which a member of this cluster answers. These data are then a clone, and that member is an original. */
+/**
+ * Returns the vacated address at which a member of this cluster answers. These data are then a clone, and
+ * that member is an original.
+ */
 export function findOriginal(
   serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,
@@ -33,7 +39,8 @@ export function findOriginal(
 /**
  * Returns the addresses that the broker of a possible clone may dial.
  *
- * @param listed The listed addresses of its peers. A member at any other address may have joined the original after the clone was made.
+ * @param listed The listed addresses of its peers. A member at any other address may have joined the original
+ *   after the clone was made.
  */
 export function safeUrlsToDial(
   listed: readonly string[],

@@ -30,21 +30,30 @@ export interface ForeignMember {
 /** A member of a cluster that the operator has put in the place of this one. */
 export interface Successor extends ForeignMember {
   readonly recovery: OtherSide;
-  /** The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded no time. */
+  /**
+   * The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded
+   * no time.
+   */
   readonly lossConfirmedUntil: number | undefined;
   /** The last entry of this cluster's log that the successor has, if that is known. */
   readonly fork: Fork | undefined;
-  /** Whether the successor's log continues this cluster's log, so that a member can follow it with its data. */
+  /**
+   * Whether the successor's log continues this cluster's log, so that a member can follow it with its data.
+   */
   readonly continuesLog: boolean;
   readonly isFailover: boolean;
   /**
    * The data that the successor began with.
    * - "predecessor-log": this cluster's log up to `fork`.
    * - "common-ancestor": no more than this cluster began with, which was recovered from the same ancestor.
-   * - "unknown": anything else, such as a later cluster. A successor that has recorded no revision is always that, because it can't go back.
+   * - "unknown": anything else, such as a later cluster. A successor that has recorded no revision is always
+   *   that, because it can't go back.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
-  /** Whether the recovery may have meant another cluster with the same id, because it knew this one only by its id, or from a backup. */
+  /**
+   * Whether the recovery may have meant another cluster with the same id, because it knew this one only by
+   * its id, or from a backup.
+   */
   readonly mayTargetOtherCluster: boolean;
 }
 
@@ -56,7 +65,11 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Foreig
   }));
 }
 
-/** Returns the members whose cluster replaces `own`. The newest cluster comes first, and within it the member that knows the latest recovery intent. Clusters that `own` has outlived come last, or they would hide an intent to which it has yet to react. */
+/**
+ * Returns the members whose cluster replaces `own`. The newest cluster comes first, and within it the member
+ * that knows the latest recovery intent. Clusters that `own` has outlived come last, or they would hide an
+ * intent to which it has yet to react.
+ */
 export function selectSuccessors(members: readonly ForeignMember[], own: Lineage): Successor[] {
   const successors = members
     .flatMap((member) => {
@@ -74,7 +87,10 @@ export function selectSuccessors(members: readonly ForeignMember[], own: Lineage
   );
 }
 
-/** Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the recovery may have meant another cluster. */
+/**
+ * Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the
+ * recovery may have meant another cluster.
+ */
 export function mustReactTo(
   { mayTargetOtherCluster }: Successor,
   { etcdRestore }: MemberRecord,

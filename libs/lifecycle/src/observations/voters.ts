@@ -34,7 +34,8 @@ function isOfOtherCluster(
   { copy, agreement: peerAgreement }: Extract<InitialMemberResponse, { kind: "begun" }>,
   { lineage, record: { agreement } }: ReviewInput,
 ): boolean {
-  // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
+  // An initial member that still restores the initial backup knows only the agreement, whose id is not that
+  // of the restored cluster.
   const clusterIdentity =
     copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);
   // A state from before a recovery still lists the former voters, and it is they who must yield.

@@ -28,7 +28,10 @@ export interface Observations {
   readonly reports: readonly ReceivedSideReport[];
   readonly onSameBrokers: ForeignCluster | undefined;
   readonly onOtherBrokers: ForeignCluster | undefined;
-  /** An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a peer that hasn't received its report yet takes it for unrelated. */
+  /**
+   * An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a
+   * peer that hasn't received its report yet takes it for unrelated.
+   */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
   readonly selfUrls: readonly string[];

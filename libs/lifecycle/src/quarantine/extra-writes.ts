@@ -10,8 +10,9 @@ export function describeExtraWrites(data: QueryResponses["ownData"], fromRevisio
 }
 
 /**
- * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
- * clusters, the member may have been retired for one of them and be admitted by another.
+ * Compares retired data with the cluster that would admit their member, and records the writes that this
+ * cluster may lack. With three clusters, the member may have been retired for one of them and be admitted by
+ * another.
  */
 export function recordExtraWrites(
   { directory: { record }, responses }: StartInput,
@@ -34,7 +35,10 @@ export function recordExtraWrites(
   return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
-/** Returns the copies from which a cancelled recovery began. Its cluster has taken no write, so it has only what they had. */
+/**
+ * Returns the copies from which a cancelled recovery began. Its cluster has taken no write, so it has only
+ * what they had.
+ */
 function sourcesIfCancelled({ cancellation }: MemberRecord, own: Lineage): Copy[] {
   if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== own.clusterId) return [];
   return own.ancestors

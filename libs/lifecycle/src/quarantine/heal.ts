@@ -9,8 +9,8 @@ import { describeExtraWrites } from "./extra-writes";
 const DISK_SPACE_RETRY_MS = 2000;
 
 /**
- * Decides for data that are corrupt or retired, or whose log is gone. With `--auto-heal` they are quarantined, and otherwise the start is
- * refused.
+ * Decides for data that are corrupt or retired, or whose log is gone. With `--auto-heal` they are
+ * quarantined, and otherwise the start is refused.
  *
  * @returns `undefined` if the data are safe to vote with.
  */
@@ -32,13 +32,17 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
   const { problem } = responses.diskSpace;
   if (problem !== undefined)
     return { kind: "wait", reason: { kind: "no-room", problem }, ms: DISK_SPACE_RETRY_MS };
-  // The log has the member's votes, so the member keeps its id and needs no leader's consent. It fetches the state again once it runs.
+  // The log has the member's votes, so the member keeps its id and needs no leader's consent. It fetches the
+  // state again once it runs.
   if (isLogUsable)
     return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", dataProblem } };
   return connectAsMember(input, identity) ?? quarantineLog(input, identity, dataProblem);
 }
 
-/** Quarantines the log once the leader would admit its member under a new id. Until then it stays in place, because a cluster without a majority may still need it. */
+/**
+ * Quarantines the log once the leader would admit its member under a new id. Until then it stays in place,
+ * because a cluster without a majority may still need it.
+ */
 function quarantineLog(input: StartInput, identity: Identity, dataProblem: UnusableDataReason): Step {
   const { flags, directory, responses, randomIds, network } = input;
   const { corruption, record } = directory;
@@ -54,7 +58,9 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unusa
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, dataProblem });
-  // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty directory means lost data. The vacated addresses don't outlast it, so the peers that they have blocked must be dropped from the identity now.
+  // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty directory means lost
+  // data. The vacated addresses don't outlast it, so the peers that they have blocked must be dropped from
+  // the identity now.
   const peers = identity.peers.filter((url) => network?.blockedUrls?.includes(url) !== true);
   if (flags.explicitIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });

@@ -7,8 +7,9 @@ import { refuse, type Step } from "../step";
 import { recordExtraWrites } from "./extra-writes";
 
 /**
- * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would admit their member, because that
- * cluster may be lost too. After the quarantine, the empty member joins under a new id. It needs no `--auto-heal`: the operator has decided.
+ * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would
+ * admit their member, because that cluster may be lost too. After the quarantine, the empty member joins
+ * under a new id. It needs no `--auto-heal`: the operator has decided.
  */
 export function quarantineReplacedData(input: StartInput, retirement: Retired): Step {
   const searchStep = findClusterToRejoin(input);

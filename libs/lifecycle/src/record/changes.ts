@@ -8,7 +8,10 @@ import type { RecoveryIntent } from "./recovery";
 import type { RetirementCause } from "./retirement";
 import type { OtherSide } from "./split-brain";
 
-/** A change of the record that a running member decides on. It describes the change instead of holding a new record, because other parts of the member write the record at the same time. */
+/**
+ * A change of the record that a running member decides on. It describes the change instead of holding a new
+ * record, because other parts of the member write the record at the same time.
+ */
 export type RecordChange =
   | { readonly kind: "outlive"; readonly own: Lineage; readonly recovery: RecoveryId }
   | { readonly kind: "fence"; readonly own: Lineage; readonly otherSide: OtherSide }
@@ -28,7 +31,8 @@ export function applyChange(record: MemberRecord, change: RecordChange): MemberR
     }
     case "fence": {
       const { own, otherSide } = change;
-      // Gateways and backups must prefer the side that serves, so this cluster no longer counts as having outlived it.
+      // Gateways and backups must prefer the side that serves, so this cluster no longer counts as having
+      // outlived it.
       const outlived = own.outlived?.filter(({ clusterId }) => clusterId !== otherSide.clusterId);
       const lineage = { ...own, outlived: outlived?.length ? outlived : undefined };
       const splitBrain = { state: "fenced", clusterId: own.clusterId, otherSide } as const;
@@ -86,7 +90,10 @@ export function markRetired(record: MemberRecord, cause: RetirementCause, cluste
   return { ...record, retirement: { ...cause, clusterId } };
 }
 
-/** Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the member goes on as before. */
+/**
+ * Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the
+ * member goes on as before.
+ */
 export function withRecoveryIntent(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { recovery } = record;
   const next = recovery.state === "applying" ? recovery.next : recovery.state;

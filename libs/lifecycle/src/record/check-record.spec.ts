@@ -53,7 +53,8 @@ describe("a transition that no table lists", () => {
 describe("a machine that enters a state", () => {
   const admitted = { membership: ADMITTED, identity: { ...IDENTITY, memberId: ADMITTED.memberId } };
 
-  // The columns are the rule, the record before, a record after that obeys the rule, and the change that breaks it.
+  // The columns are the rule, the record before, a record after that obeys the rule, and the change that
+  // breaks it.
   it.each<[string, Change, Change, Change]>([
     ["an admitted directory has an id", { membership: JOINING }, admitted, { directoryId: undefined }],
     ["the identity that it was admitted under", { membership: JOINING }, admitted, { identity: IDENTITY }],

@@ -20,7 +20,10 @@ export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Mac
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
-/** The invariants that must hold when a state machine enters a state. They may not hold for ever, because an operator may change the files. */
+/**
+ * The invariants that must hold when a state machine enters a state. They may not hold for ever, because an
+ * operator may change the files.
+ */
 const ENTRY_INVARIANTS: {
   readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>>;
 } = {

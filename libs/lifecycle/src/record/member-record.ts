@@ -1,8 +1,9 @@
 /**
  * What a data directory says about its member.
  *
- * The record has five state machines, each in a file of its own. They are independent: a member that follows one recovery may at the same
- * time be retired by the next, or be a side of a split brain. The rest of the record is plain data without states.
+ * The record has five state machines, each in a file of its own. They are independent: a member that follows
+ * one recovery may at the same time be retired by the next, or be a side of a split brain. The rest of the
+ * record is plain data without states.
  *
  * The record is stored as it is, so its field names are a format: see `RECORD` in libs/member-directory.
  */
@@ -21,32 +22,54 @@ export interface MemberRecord {
   readonly retirement: Retirement;
   readonly recovery: Recovery;
   readonly cancellation: Cancellation;
-  /** Whether the member is in a split brain. Read it with {@link splitBrainIn}, which checks the cluster id. */
+  /**
+   * Whether the member is in a split brain. Read it with {@link splitBrainIn}, which checks the cluster id.
+   */
   readonly splitBrain: SplitBrain;
 
-  /** A random id of this data directory, generated at the first start. It may be missing, as after a restore. */
+  /**
+   * A random id of this data directory, generated at the first start. It may be missing, as after a restore.
+   */
   readonly directoryId?: string | undefined;
   /** The member's name and ids. `undefined` until the bootstrap or the cluster has assigned them. */
   readonly identity?: Identity | undefined;
-  /** The identity and ancestry of the member's cluster. Read it with {@link lineageOf}, which checks the cluster id. */
+  /**
+   * The identity and ancestry of the member's cluster. Read it with {@link lineageOf}, which checks the
+   * cluster id.
+   */
   readonly lineage?: Lineage | undefined;
   /** The bootstrap agreement. Only an initial member has one. */
   readonly agreement?: BootstrapAgreement | undefined;
   readonly addresses: Addresses;
-  /** A successor that the running member has detected on shared brokers. It is stored because the next start could not find it by an address. */
+  /**
+   * A successor that the running member has detected on shared brokers. It is stored because the next start
+   * could not find it by an address.
+   */
   readonly notedSuccessor?: Lineage | undefined;
-  /** The cluster ids of failovers that were proposed to this member, and may have begun. The next failover replaces them too. */
+  /**
+   * The cluster ids of failovers that were proposed to this member, and may have begun. The next failover
+   * replaces them too.
+   */
   readonly proposedFailovers?: readonly bigint[] | undefined;
   readonly etcdRestore: EtcdRestore;
 }
 
 /** What a member knows about a restore with etcd's tools into its directory. */
 export interface EtcdRestore {
-  /** Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on purpose, and don't yield to that recovery. */
+  /**
+   * Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on
+   * purpose, and don't yield to that recovery.
+   */
   readonly revivedClusterId?: bigint | undefined;
-  /** Set if the last start put a marker on the restored database, if the directory had one. A database without the marker then arrived later. */
+  /**
+   * Set if the last start put a marker on the restored database, if the directory had one. A database without
+   * the marker then arrived later.
+   */
   readonly isMarked?: boolean | undefined;
-  /** When that database was written, in milliseconds. A backup from before the marker has the same time, and is no new restore. */
+  /**
+   * When that database was written, in milliseconds. A backup from before the marker has the same time, and
+   * is no new restore.
+   */
   readonly writtenAt?: number | undefined;
 }
 
@@ -66,7 +89,8 @@ export const NO_RECORD: MemberRecord = {
 /** The record of a directory that a restore has filled, before its identity and lineage are added. */
 export const ACTIVE_RECORD: MemberRecord = { ...NO_RECORD, membership: { state: "active" } };
 
-// Data can move to another cluster while the record stays. So the next three functions ignore what the record says about any other cluster.
+// Data can move to another cluster while the record stays. So the next three functions ignore what the record
+// says about any other cluster.
 
 export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
   return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };

@@ -4,15 +4,27 @@ import type { StateMachine } from "./state-machine";
 /** The progress of the member's data in moving to a recovered cluster that continues their log. */
 export type Recovery =
   | { readonly state: "none" }
-  /** The data are changing their cluster id. A start finishes that before anything else, and then goes to the state `next`. */
+  /**
+   * The data are changing their cluster id. A start finishes that before anything else, and then goes to the
+   * state `next`.
+   */
   | { readonly state: "applying"; readonly order: RecoveryIntent; readonly next: "none" | "following" }
-  /** The data belong to the new cluster, but its leader may not list this member. So the member must ask for admission under its id. */
+  /**
+   * The data belong to the new cluster, but its leader may not list this member. So the member must ask for
+   * admission under its id.
+   */
   | { readonly state: "following" };
 
-/** A recovery intent: the stored instruction to continue a log under a new cluster id. See `recovery/in-place.ts`. */
+/**
+ * A recovery intent: the stored instruction to continue a log under a new cluster id. See
+ * `recovery/in-place.ts`.
+ */
 export interface RecoveryIntent {
   readonly lineage: Lineage;
-  /** Whether this member is the *source*, the copy that the operator has chosen. The source writes the recovery into its log, and the others get that entry from it. */
+  /**
+   * Whether this member is the *source*, the copy that the operator has chosen. The source writes the
+   * recovery into its log, and the others get that entry from it.
+   */
   readonly isSource: boolean;
   /** The sites that vote afterwards. Default: the voters stay. */
   readonly sites?: readonly string[] | undefined;
@@ -23,7 +35,10 @@ export interface RecoveryIntent {
   readonly mayBeUnlisted?: boolean | undefined;
 }
 
-/** The transitions of {@link Recovery}. `quorate recover` leaves its intent in a file beside the record, so its source doesn't pass through "applying". */
+/**
+ * The transitions of {@link Recovery}. `quorate recover` leaves its intent in a file beside the record, so
+ * its source doesn't pass through "applying".
+ */
 export const RECOVERY: StateMachine<Recovery> = [
   [["none", "following"], "applying", "it meets a successor, or is the source of a failover"],
   [["applying"], "following", "done, and it may be unlisted"],

@@ -37,7 +37,10 @@ function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Sur
   return { ...refuse({ kind: "cluster-lives", sign }), survey };
 }
 
-/** Picks the most up-to-date copy. If an unseen copy may have more data, it refuses, because only the operator may choose then. */
+/**
+ * Picks the most up-to-date copy. If an unseen copy may have more data, it refuses, because only the operator
+ * may choose then.
+ */
 function pickCopy(
   { copies, gaps }: Survey,
   { use, keep }: RecoveryOptions,
@@ -92,7 +95,10 @@ function assignDirectory(
   return { survey, chosen, directory, member, isInPlace, otherSide };
 }
 
-/** Finds the other side of a split brain in the survey. A member that has been stopped since the failover has no record of it, but the other side responds. */
+/**
+ * Finds the other side of a split brain in the survey. A member that has been stopped since the failover has
+ * no record of it, but the other side responds.
+ */
 function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | undefined {
   const other = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),

@@ -9,7 +9,10 @@ export interface RecoveryInput {
   readonly directories: readonly RecoveryDirectory[];
   /** The plan that the operator has confirmed at the prompt. */
   readonly confirmedPlan?: RecoveryPlan | undefined;
-  /** The responses to the planner's questions. A confirmation clears them, because the prompt may have been open for long. */
+  /**
+   * The responses to the planner's questions. A confirmation clears them, because the prompt may have been
+   * open for long.
+   */
   readonly responses: RecoveryResponses;
   /** Returns the revision to which a cluster would jump now, if `newest` is the highest one that is known. */
   readonly revisionAfter: (newest: number) => number;
@@ -32,6 +35,9 @@ export interface RecoveryResponses {
   /** A second survey, taken once the members have had time to notice that their leader lacks a majority. */
   readonly laterSurvey?: Survey;
   readonly witness?: WitnessReading;
-  /** A second reading of the witness, taken when a voter writes its next witness note, or once that note is overdue. */
+  /**
+   * A second reading of the witness, taken when a voter writes its next witness note, or once that note is
+   * overdue.
+   */
   readonly laterWitness?: WitnessReading;
 }

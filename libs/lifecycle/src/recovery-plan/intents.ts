@@ -46,14 +46,16 @@ export function createInPlaceIntent(
 }
 
 /**
- * Returns the copies whose clusters the new one replaces. Other quarantined data are of clusters that ended earlier, and a restore may have
- * brought such an id back on purpose.
+ * Returns the copies whose clusters the new one replaces. Other quarantined data are of clusters that ended
+ * earlier, and a restore may have brought such an id back on purpose.
  */
 export function replacedCopies({ chosen, survey }: CopyChoice): SurveyedCopy[] {
   return survey.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
-/** Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing. */
+/**
+ * Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing.
+ */
 export function recoveredMemberUrls({
   survey,
   directory,

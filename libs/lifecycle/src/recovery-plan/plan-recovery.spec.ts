@@ -32,7 +32,10 @@ interface Scene extends RecoveryResponses {
   readonly directory?: Partial<RecoveryDirectory>;
 }
 
-/** Runs the planner to its end. The operator says yes, and `later` is what has changed while the prompt was open. */
+/**
+ * Runs the planner to its end. The operator says yes, and `later` is what has changed while the prompt was
+ * open.
+ */
 function run(first: Scene, options: RecoveryOptions = {}, later: Scene = {}) {
   let scene = first;
   let known = { responses: {}, confirmedPlan: undefined as NewClusterPlan | undefined };

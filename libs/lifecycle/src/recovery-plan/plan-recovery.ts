@@ -1,7 +1,10 @@
 /**
- * Decides what `quorate recover` does. The command only responds to the queries, prints, and carries out the recovery intent. So the simulations run the same decisions as the command.
+ * Decides what `quorate recover` does. The command only responds to the queries, prints, and carries out the
+ * recovery intent. So the simulations run the same decisions as the command.
  *
- * A recovery of a cluster that is still alive causes a split brain, and one from a lagging copy loses writes. So the planner refuses unless it has seen enough, or the operator has named a copy. The prompt may stay open for minutes, so the planner checks everything again afterwards.
+ * A recovery of a cluster that is still alive causes a split brain, and one from a lagging copy loses writes.
+ * So the planner refuses unless it has seen enough, or the operator has named a copy. The prompt may stay
+ * open for minutes, so the planner checks everything again afterwards.
  */
 import { hexId, maxOf } from "@quorate/base";
 import { compareLogEnds } from "@quorate/lineage";
@@ -15,7 +18,10 @@ import { ask, refuse, type RecoveryStep } from "./steps";
 import { findCleanStopNotes, evaluateWitness, provesLoss, type WitnessFinding } from "./witness-finding";
 import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";
 
-/** Returns the next step. If a decision needs missing information, the step is a query, and the host calls again with the response. */
+/**
+ * Returns the next step. If a decision needs missing information, the step is a query, and the host calls
+ * again with the response.
+ */
 export function planRecovery(input: RecoveryInput): RecoveryStep {
   const { directories, options, confirmedPlan: confirmed } = input;
   const side = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
@@ -95,7 +101,8 @@ function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, othe
 
 function propose(input: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
   if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
-  // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that too.
+  // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that
+  // too.
   const isCurrent = input.options.yes === true && input.responses.laterWitness === undefined;
   return isCurrent ? executeStep(input, plan) : { kind: "confirm", plan };
 }
@@ -153,7 +160,10 @@ function hasChanged(before: RecoveryDirectory, current: RecoveryDirectory): bool
   );
 }
 
-/** Compares two findings by their JSON, which works because they have only strings and numbers, in a fixed order. */
+/**
+ * Compares two findings by their JSON, which works because they have only strings and numbers, in a fixed
+ * order.
+ */
 function isSameLoss(one: WitnessFinding | undefined, other: WitnessFinding | undefined): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }

@@ -30,7 +30,10 @@ export interface SplitBrainSide {
 /** What the operator is shown, and confirms. */
 export type RecoveryPlan = KeepPlan | NewClusterPlan;
 
-/** The serving side of a split brain stays the cluster. One of its members only records that the operator has given up the other side. */
+/**
+ * The serving side of a split brain stays the cluster. One of its members only records that the operator has
+ * given up the other side.
+ */
 export interface KeepPlan extends SplitBrainSide {
   readonly kind: "keep-side";
 }
@@ -56,6 +59,9 @@ export interface NewClusterPlan extends CopyChoice {
   readonly witness: WitnessReading;
   /** `undefined` if the cluster has no witness. */
   readonly finding: WitnessFinding | undefined;
-  /** Set if the data have run at other addresses, so that they may be a clone of a live cluster. The witness is then the original's, and is left alone. */
+  /**
+   * Set if the data have run at other addresses, so that they may be a clone of a live cluster. The witness
+   * is then the original's, and is left alone.
+   */
   readonly clone: { readonly isOriginalAlive: boolean } | undefined;
 }

@@ -2,7 +2,10 @@ import type { SignOfLife, Survey } from "../recovery";
 import type { RecoveryPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
-/** What the command does next. It first shows the survey and the plan that the step has, unless it has shown them already. */
+/**
+ * What the command does next. It first shows the survey and the plan that the step has, unless it has shown
+ * them already.
+ */
 export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryPlan } & (
   | { readonly kind: "ask"; readonly query: RecoveryQuery }
   | { readonly kind: "refuse"; readonly refusal: RecoveryRefusal }
@@ -14,7 +17,10 @@ export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryP
   | { readonly kind: "order"; readonly plan: RecoveryPlan }
 );
 
-/** A query that the planner makes of the command. `about` names the field of `RecoveryResponses` that takes the response. */
+/**
+ * A query that the planner makes of the command. `about` names the field of `RecoveryResponses` that takes
+ * the response.
+ */
 export type RecoveryQuery =
   | { readonly about: "survey" | "laterSurvey" }
   | (WitnessQuery & { readonly about: "witness" })
@@ -41,7 +47,10 @@ export type RecoveryRefusal =
   | { readonly kind: "unreadable-witness" | "restore-while-running"; readonly chosen: string }
   | { readonly kind: "etcd-data"; readonly path: string }
   | { readonly kind: "unknown-member"; readonly path: string; readonly members: readonly string[] }
-  /** A voter has written to the witness while the command ran. `isAlive` is true if that voter is certainly running. */
+  /**
+   * A voter has written to the witness while the command ran. `isAlive` is true if that voter is certainly
+   * running.
+   */
   | { readonly kind: "witness-note"; readonly member: string; readonly isAlive: boolean }
   /** This refusal and the next report what changed while the prompt was open. */
   | { readonly kind: "fuller-copy" | "witness-claimed" }

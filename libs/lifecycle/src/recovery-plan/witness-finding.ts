@@ -19,7 +19,10 @@ export type WitnessFinding =
   | { readonly kind: "unreadable"; readonly error: string }
   | { readonly kind: "missing" }
   | { readonly kind: "later-writes"; readonly member: string; readonly writtenAt: number }
-  /** No half has claimed the witness. But a majority needs no claim, and may even have switched to a witness key that this copy doesn't know. */
+  /**
+   * No half has claimed the witness. But a majority needs no claim, and may even have switched to a witness
+   * key that this copy doesn't know.
+   */
   | { readonly kind: "open"; readonly areOthersMajority: boolean }
   | ({ readonly kind: "claimed-by-own-half"; readonly areOthersMajority: boolean } & WitnessClaim)
   | ({ readonly kind: "claimed-by-other-half" } & WitnessClaim)
@@ -27,7 +30,8 @@ export type WitnessFinding =
   | { readonly kind: "stopped-without-writes"; readonly half: readonly string[]; readonly stoppedAt: number };
 
 /**
- * Works out what the witness shows about a recovery from the chosen copy. A joint configuration has two witness objects, and each half may have claimed one. The one that shows the greater loss counts.
+ * Works out what the witness shows about a recovery from the chosen copy. A joint configuration has two
+ * witness objects, and each half may have claimed one. The one that shows the greater loss counts.
  *
  * @returns `undefined` if the cluster has no witness.
  */
@@ -67,14 +71,18 @@ export function provesLoss(finding: WitnessFinding | undefined): boolean {
   return finding?.kind === "later-writes" || finding?.kind === "claimed-by-other-half";
 }
 
-/** Returns the last witness notes of the half that has served alone, if it has shut down cleanly, and the chosen copy has all that it committed. */
+/**
+ * Returns the last witness notes of the half that has served alone, if it has shut down cleanly, and the
+ * chosen copy has all that it committed.
+ */
 export function findCleanStopNotes(
   { objects, notes }: WitnessReading,
   chosen: ChosenCopy,
   members: Survey["members"],
 ): VoterNote[] {
   const [object] = objects;
-  // A half's notes say nothing of what a majority has committed, nor of the other object of a joint configuration.
+  // A half's notes say nothing of what a majority has committed, nor of the other object of a joint
+  // configuration.
   if (
     typeof object !== "object" ||
     object.kind !== "claimed" ||

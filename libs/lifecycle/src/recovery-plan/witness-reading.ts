@@ -27,13 +27,19 @@ export function isFullyRead({ objects }: WitnessReading): boolean {
   return objects.every((object) => typeof object !== "string");
 }
 
-/** Whether a voter that the survey hasn't found may still be running. Only voters with a witness note count, because waiting would show nothing of the others. */
+/**
+ * Whether a voter that the survey hasn't found may still be running. Only voters with a witness note count,
+ * because waiting would show nothing of the others.
+ */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
   const isFound = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
   return notes.some(({ member, isStopped }) => !isStopped && !isFound(member));
 }
 
-/** Returns a note that was written between two readings. Only a voter that runs, or that has just stopped, writes one. */
+/**
+ * Returns a note that was written between two readings. Only a voter that runs, or that has just stopped,
+ * writes one.
+ */
 export function findNewNote(before: WitnessReading, after: WitnessReading): VoterNote | undefined {
   const isSame = (one: VoterNote, other: VoterNote): boolean =>
     one.member === other.member && one.writtenAt === other.writtenAt && one.isStopped === other.isStopped;

@@ -1,19 +1,21 @@
 /**
- * Makes one copy the cluster after quorum loss, without copying any data. `quorate recover` and `quorate site failover` both end here.
+ * Makes one copy the cluster after quorum loss, without copying any data. `quorate recover` and
+ * `quorate site failover` both end here.
  *
  * The members have nearly the same log already, so the log simply goes on under a new cluster id:
  *
- * 1. The recovery intent is stored at the most up-to-date member, the *source*. It has the whole lineage of the new cluster. So whoever carries it
- *    out, and however many times, the result is the same.
- * 2. While its Raft is stopped, the source appends one entry that counts as committed, makes it the only voter, and lets the revision jump.
- *    That single synced write is the recovery.
- * 3. Every other member finds the new cluster by itself: see `split-brain/`. If its log ends at or before the *fork*, the source's last old
- *    entry, it only changes the cluster id of its data, and Raft sends it the rest. Until it has the source's entry it is in repair mode, so
- *    it neither serves the old revisions nor helps to elect a leader under an old list of voters.
+ * 1. The recovery intent is stored at the most up-to-date member, the *source*. It has the whole lineage of
+ *    the new cluster. So whoever carries it out, and however many times, the result is the same.
+ * 2. While its Raft is stopped, the source appends one entry that counts as committed, makes it the only
+ *    voter, and lets the revision jump. That single synced write is the recovery.
+ * 3. Every other member finds the new cluster by itself: see `split-brain/`. If its log ends at or before the
+ *    *fork*, the source's last old entry, it only changes the cluster id of its data, and Raft sends it the
+ *    rest. Until it has the source's entry it is in repair mode, so it neither serves the old revisions nor
+ *    helps to elect a leader under an old list of voters.
  * 4. Any other member quarantines its data, and joins.
  *
- * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
- * anything, and a member that was down follows whenever it returns.
+ * Changing the data of all members together would need an agreement that survives a crash of each. Here
+ * nobody but the source decides anything, and a member that was down follows whenever it returns.
  */
 import {
   findAncestor,
@@ -25,7 +27,10 @@ import {
 import type { QueryResponses, DiskState } from "../inputs";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
-/** How long the intent of a failover stays valid. A source that has not begun by then drops it, because the operator has probably taken another course. */
+/**
+ * How long the intent of a failover stays valid. A source that has not begun by then drops it, because the
+ * operator has probably taken another course.
+ */
 export const FAILOVER_INTENT_TTL_MS = 60_000;
 
 /** The recovery or failover that the operator has confirmed. */
@@ -84,7 +89,10 @@ export function findObstacle(
   return isLate ? "late" : undefined;
 }
 
-/** Returns the record once the data belong to the new cluster. A stored intent stays in it until {@link withoutRecoveryIntent}. */
+/**
+ * Returns the record once the data belong to the new cluster. A stored intent stays in it until
+ * {@link withoutRecoveryIntent}.
+ */
 export function recordAfterRecovery(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
   const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = intent;

@@ -7,7 +7,10 @@ import { majorityAmong, type SurveyedCopy, type Survey } from "./survey";
 export interface LostWrites {
   readonly copy: SurveyedCopy;
   readonly loss: Loss;
-  /** Whether the loss matters. False if the writes were never acknowledged, or if they are only in an old backup of another cluster. */
+  /**
+   * Whether the loss matters. False if the writes were never acknowledged, or if they are only in an old
+   * backup of another cluster.
+   */
   readonly isSerious: boolean;
 }
 
@@ -17,9 +20,15 @@ export interface LossReport {
   readonly lost: readonly LostWrites[];
   /** The members that may have later writes, because they could not be queried, or only in part. */
   readonly unseen: readonly string[];
-  /** Whether an earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was found. */
+  /**
+   * Whether an earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was
+   * found.
+   */
   readonly isSuccessorMissing: boolean;
-  /** The copies whose writes could not be compared. Their logs end earlier, which proves nothing if a disk has gone back in time. */
+  /**
+   * The copies whose writes could not be compared. Their logs end earlier, which proves nothing if a disk has
+   * gone back in time.
+   */
   readonly uncompared: readonly string[];
   /** The other choices, if this one has a serious loss. */
   readonly alternatives: readonly Alternative[];
@@ -31,14 +40,18 @@ export interface LossReport {
 export interface Alternative {
   readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
-  /** Whether any other copy has writes that this one lacks. That includes what an earlier recovery gave up, which `lost` leaves out. */
+  /**
+   * Whether any other copy has writes that this one lacks. That includes what an earlier recovery gave up,
+   * which `lost` leaves out.
+   */
   readonly lacksAnyWrites: boolean;
 }
 
 /**
  * Compares the chosen copy with all others in the survey, and reports what a recovery from it loses.
  *
- * @param keepsSide True if the operator has chosen a side of a split brain. Then neither another copy nor a plain restart is an alternative.
+ * @param keepsSide True if the operator has chosen a side of a split brain. Then neither another copy nor a
+ *   plain restart is an alternative.
  */
 export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = false): LossReport {
   const copies = mostUpToDateFirst(survey.copies);
@@ -73,14 +86,18 @@ function findLostWrites(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): 
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : computeLoss(copy, chosen);
     if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
-    // A backup without a lineage doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
+    // A backup without a lineage doesn't name the clusters before its own. An old one of an earlier cluster
+    // is no reason for alarm.
     const isOldBackup =
       loss.kind === "unrelated" && copy.backupCreatedAt !== undefined && copy.revision <= chosen.revision;
     return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];
   });
 }
 
-/** Whether an earlier recovery or restore has already left the `other` data behind, so that this choice changes nothing for them. */
+/**
+ * Whether an earlier recovery or restore has already left the `other` data behind, so that this choice
+ * changes nothing for them.
+ */
 function wasGivenUp(other: SurveyedCopy, chosen: SurveyedCopy, { kind }: Loss): boolean {
   if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
   // A backup may be older than the data.
@@ -95,7 +112,10 @@ function isSuccessorMissing(chosen: SurveyedCopy, copies: readonly SurveyedCopy[
   return isReplaced && !copies.some(({ lineage }) => findAncestor(lineage, chosen.lineage));
 }
 
-/** Returns the voters that only need to be started, if they are a majority. They need no recovery if the leader that they would elect has all data that were found. */
+/**
+ * Returns the voters that only need to be started, if they are a majority. They need no recovery if the
+ * leader that they would elect has all data that were found.
+ */
 function findRestartable(survey: Survey): string[] | undefined {
   const voting = survey.copies.filter(
     ({ memberId, retiredAs }) => memberId !== undefined && retiredAs === undefined,

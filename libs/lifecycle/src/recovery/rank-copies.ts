@@ -8,11 +8,12 @@ import {
 import type { SurveyedCopy } from "./survey";
 
 /**
- * Returns the copies, the most up-to-date first. Within one cluster, that is the rule of Raft's elections, so that the first has every acknowledged
- * write that any of them has. A recovered cluster comes before the one that it has replaced.
+ * Returns the copies, the most up-to-date first. Within one cluster, that is the rule of Raft's elections, so
+ * that the first has every acknowledged write that any of them has. A recovered cluster comes before the one
+ * that it has replaced.
  *
- * Where the comparison gives no order, the members' own cluster comes first, and quarantined data come last. Among equal copies, a
- * directory on this machine comes first.
+ * Where the comparison gives no order, the members' own cluster comes first, and quarantined data come last.
+ * Among equal copies, a directory on this machine comes first.
  */
 export function mostUpToDateFirst(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   const own = copies.find(
@@ -37,7 +38,11 @@ function ranksAbove(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   return compareCopies(copy, other) === "ahead";
 }
 
-/** Whether `copy` may have been quarantined by the restore that made the other copy's cluster. etcd's restore repeats the cluster id and restarts the terms, so without both lineage marks the older data would seem to be ahead. */
+/**
+ * Whether `copy` may have been quarantined by the restore that made the other copy's cluster. etcd's restore
+ * repeats the cluster id and restarts the terms, so without both lineage marks the older data would seem to
+ * be ahead.
+ */
 export function mayPrecedeRestore(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   if (
     copy.quarantined === undefined ||

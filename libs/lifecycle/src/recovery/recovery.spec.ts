@@ -20,7 +20,10 @@ const recovered = {
   clusterId: 2n,
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
 };
-/** A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
+/**
+ * A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed,
+ * unless `more` says otherwise.
+ */
 const directory = (
   name: string,
   term: number,

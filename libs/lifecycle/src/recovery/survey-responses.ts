@@ -33,7 +33,8 @@ export interface SurveyResponses {
 /** Returns the listed members that have not answered yet. */
 export function membersToQuery(responses: SurveyResponses): KnownMember[] {
   const { members = [] } = findNewestMemberList(responses) ?? {};
-  // During a healing, a voter and its replacement share their addresses. The process that runs there is queried once.
+  // During a healing, a voter and its replacement share their addresses. The process that runs there is
+  // queried once.
   const isReplaced = (member: KnownMember): boolean =>
     hasVote(member) && members.some((other) => !hasVote(other) && other.name === member.name);
   return members.filter((member) => !hasResponded(member, responses) && !isReplaced(member));
@@ -42,7 +43,8 @@ export function membersToQuery(responses: SurveyResponses): KnownMember[] {
 /**
  * Merges the responses into a survey.
  *
- * @param ignoresOtherClusters If true, members of another cluster than this machine's don't count as a sign of life.
+ * @param ignoresOtherClusters If true, members of another cluster than this machine's don't count as a sign
+ *   of life.
  */
 export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: boolean): Survey {
   const { members = [], joint, witnessObjects } = findNewestMemberList(responses) ?? {};
@@ -66,7 +68,10 @@ export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: bo
   };
 }
 
-/** Returns the response with the newest member list. Data in use come first, then backups, then quarantined data. */
+/**
+ * Returns the response with the newest member list. Data in use come first, then backups, then quarantined
+ * data.
+ */
 function findNewestMemberList({ inUse, backups, quarantined }: SurveyResponses): SurveyResponse | undefined {
   return newestWithMembers(inUse) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined);
 }
@@ -75,7 +80,10 @@ function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean 
   return inUse.some((response) => memberIdOf(response) === id);
 }
 
-/** Drops duplicate responses: a running member may have responded through several brokers. But each stopped directory counts, since a member may have left several. */
+/**
+ * Drops duplicate responses: a running member may have responded through several brokers. But each stopped
+ * directory counts, since a member may have left several.
+ */
 function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
   const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
     (response.isRunning === undefined ? response.copy?.directory : undefined) ?? memberIdOf(response);
@@ -86,7 +94,10 @@ function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
     );
 }
 
-/** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
+/**
+ * Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the
+ * plain name.
+ */
 function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   const ranked = mostUpToDateFirst(copies);
   return copies.map((copy) => {
@@ -95,7 +106,10 @@ function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   });
 }
 
-/** Turns the response of a member that was admitted, and has fetched nothing yet, into a gap. It belongs to the newest cluster, but must not be taken for its most up-to-date copy. */
+/**
+ * Turns the response of a member that was admitted, and has fetched nothing yet, into a gap. It belongs to
+ * the newest cluster, but must not be taken for its most up-to-date copy.
+ */
 function blankAsGap(response: SurveyResponse): SurveyResponse {
   const { copy, members } = response;
   if (copy === undefined || members?.length !== 0) return response;

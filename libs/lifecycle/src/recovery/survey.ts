@@ -27,7 +27,10 @@ export interface SurveyedCopy extends Copy {
     readonly cluster: string;
     readonly memberId?: bigint;
   };
-  /** Set if the copy's log may be longer than `last`. At its client address, a member may report only its term and its commit index. */
+  /**
+   * Set if the copy's log may be longer than `last`. At its client address, a member may report only its term
+   * and its commit index.
+   */
   readonly mayHaveLongerLog?: boolean;
   /** The path of the member's data directory, if that is on this machine. */
   readonly directory?: string;
@@ -35,17 +38,23 @@ export interface SurveyedCopy extends Copy {
   readonly backupCreatedAt?: number;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
-  /** Set if the copy's log has lost entries that its state has applied, so that the log can't be continued. */
+  /**
+   * Set if the copy's log has lost entries that its state has applied, so that the log can't be continued.
+   */
   readonly isLogShort?: boolean;
 }
 
-/** Returns the fields of a surveyed copy that come from its member's record. `clusterId` is the cluster of the data. */
+/**
+ * Returns the fields of a surveyed copy that come from its member's record. `clusterId` is the cluster of the
+ * data.
+ */
 export function copyFieldsFromRecord(
   record: MemberRecord,
   clusterId: bigint,
 ): Pick<SurveyedCopy, "lineage" | "retiredAs" | "hasOwnWrites"> {
   const { state, extraWrites } = retirementIn(record, clusterId) ?? {};
-  // The extra writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
+  // The extra writes of a replaced member are those that its successor lacks, not those that its own cluster
+  // lacks.
   const hasOwnWrites = state === "diverged" || (state !== "replaced" && extraWrites !== undefined);
   return { lineage: lineageOf(record, clusterId), retiredAs: state, hasOwnWrites };
 }
@@ -57,9 +66,15 @@ export interface SurveyGap {
   readonly why: string;
   /** Set if a process runs at its addresses, and may have data. */
   readonly mayRun?: boolean;
-  /** A sentence that tells the operator how to make the data readable. Set if they are known to exist, but can't be read. */
+  /**
+   * A sentence that tells the operator how to make the data readable. Set if they are known to exist, but
+   * can't be read.
+   */
   readonly howToRead?: string;
-  /** For backups: the highest revision that they are known to have. A disk with this revision doesn't need them. */
+  /**
+   * For backups: the highest revision that they are known to have. A disk with this revision doesn't need
+   * them.
+   */
   readonly highestRevision?: number | undefined;
 }
 
@@ -71,16 +86,25 @@ export interface KnownMember extends StandbyFlag {
   readonly role: MemberRole;
 }
 
-/** What `quorate recover` has found of a cluster: its members, the copies of its data, and what could not be seen. */
+/**
+ * What `quorate recover` has found of a cluster: its members, the copies of its data, and what could not be
+ * seen.
+ */
 export interface Survey {
   readonly members: readonly KnownMember[];
-  /** Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of those after. */
+  /**
+   * Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of
+   * those after.
+   */
   readonly joint?: VoterSets<bigint> | undefined;
   /** The witness keys of the voters. A joint configuration may have two. */
   readonly witnessObjects?: readonly string[] | undefined;
   readonly copies: readonly SurveyedCopy[];
   readonly gaps: readonly SurveyGap[];
-  /** The ids of the members that run with their data. Names don't count: during a healing, a voter and a learner share one. */
+  /**
+   * The ids of the members that run with their data. Names don't count: during a healing, a voter and a
+   * learner share one.
+   */
   readonly running: readonly bigint[];
   /** The name of a member that says it has a leader. */
   readonly memberWithLeader: string | undefined;

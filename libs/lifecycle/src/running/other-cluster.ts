@@ -2,13 +2,16 @@ import type { OtherCluster } from "../inputs";
 import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
-/** Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced this cluster's id, but this cluster was restored on purpose. */
+/**
+ * Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced
+ * this cluster's id, but this cluster was restored on purpose.
+ */
 export type DetectedCluster =
   Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
 /**
- * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a load balancer would spread
- * the clients over both.
+ * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a
+ * load balancer would spread the clients over both.
  */
 export function staysReady(detected: DetectedCluster): boolean {
   switch (detected.kind) {
@@ -21,7 +24,8 @@ export function staysReady(detected: DetectedCluster): boolean {
       return detected.yields;
     case "unrelated":
       return !detected.mayHaveLeader;
-    // The other side of a split brain is fenced. A clone and its original share no address, so neither gets the other's clients.
+    // The other side of a split brain is fenced. A clone and its original share no address, so neither gets
+    // the other's clients.
     case "serving":
     case "original":
     case "clone":
@@ -29,7 +33,10 @@ export function staysReady(detected: DetectedCluster): boolean {
   }
 }
 
-/** Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` to mean "stays ready". */
+/**
+ * Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read.
+ * They take `mayBeIdle` to mean "stays ready".
+ */
 export function toOtherCluster(detected: DetectedCluster): OtherCluster {
   const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
   const mayBeIdle = staysReady(detected);

@@ -13,7 +13,10 @@ import { isUnusedSinceRecovery, reactAsPredecessor, reactAsSuccessor, type React
 import { refuse, type Refusal } from "../step";
 import { toOtherCluster, staysReady } from "./other-cluster";
 
-/** How long the brokers of another cluster must be seen before they are reported. A member of a replaced cluster stops within this time once it sees the successor. */
+/**
+ * How long the brokers of another cluster must be seen before they are reported. A member of a replaced
+ * cluster stops within this time once it sees the successor.
+ */
 const OTHER_BROKERS_GRACE_MS = 8000;
 
 /** What a running member must do, and what it must report. */
@@ -24,7 +27,10 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly otherCluster?: OtherCluster | undefined;
   /** The rival to name in this member's leader notices: see `PeerGossip`. */
   readonly rival?: OtherCluster | undefined;
-  /** Whether the brokers of another cluster are visible. The host measures for how long this is true, and passes that in `otherBrokersSeenMs`. */
+  /**
+   * Whether the brokers of another cluster are visible. The host measures for how long this is true, and
+   * passes that in `otherBrokersSeenMs`.
+   */
   readonly seesOtherBrokers?: boolean;
   /** The members that were restored to another point. The host gives them to the next review. */
   readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
@@ -32,7 +38,10 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly urlsToDial?: readonly string[] | undefined;
 }
 
-/** Decides what a running member does about the other clusters of the same name that it sees. The host calls it periodically. */
+/**
+ * Decides what a running member does about the other clusters of the same name that it sees. The host calls
+ * it periodically.
+ */
 export function review(input: ReviewInput): Review {
   if (input.hasRecoveryIntent === true) return { restarts: true };
   const observations = observe(input);
@@ -40,7 +49,8 @@ export function review(input: ReviewInput): Review {
   const reaction = reactAsPredecessor(input, observations) ?? reactAsSuccessor(input, observations);
   if (reaction !== undefined) {
     const { conflict, ...effects } = reaction;
-    // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side still reports the split brain.
+    // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side
+    // still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
     return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
@@ -92,7 +102,8 @@ function reportForeignClusters(
     onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
   const report = foreign && toOtherCluster(foreign);
   const rival = foreign === undefined || staysReady(foreign) ? undefined : report;
-  // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it only from its peers.
+  // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it
+  // only from its peers.
   return {
     otherCluster: rival ?? peers.rivals[0] ?? report,
     rival,
@@ -100,7 +111,10 @@ function reportForeignClusters(
   };
 }
 
-/** Reports members that were restored to another point. At most one of the restored clusters has a leader, and that one stays ready. */
+/**
+ * Reports members that were restored to another point. At most one of the restored clusters has a leader, and
+ * that one stays ready.
+ */
 function reportRestores(input: ReviewInput, { rival }: Review): Review {
   const others = findOtherRestores(input);
   if (others.length === 0) return {};
@@ -111,7 +125,10 @@ function reportRestores(input: ReviewInput, { rival }: Review): Review {
   return { otherCluster, otherRestores: others };
 }
 
-/** Makes the member exit if most other voters have begun another cluster, because its own will then never have a majority again. */
+/**
+ * Makes the member exit if most other voters have begun another cluster, because its own will then never have
+ * a majority again.
+ */
 function refuseIfAbandoned(
   { flags, cluster, ownStatus: own }: RunningMember,
   { voters }: Observations,

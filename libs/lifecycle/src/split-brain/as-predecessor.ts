@@ -18,7 +18,10 @@ export function reactAsPredecessor(member: RunningMember, observations: Observat
   return isNewRecovery ? judgeNewRecovery(member, successor) : keepServing(member, observations, successor);
 }
 
-/** Adopts a peer's verdict on a successor, which holds for this member too. The leader may be the one member that doesn't reach the successor. */
+/**
+ * Adopts a peer's verdict on a successor, which holds for this member too. The leader may be the one member
+ * that doesn't reach the successor.
+ */
 function adoptPeerVerdict(
   member: RunningMember,
   { peers, successors: [successor] }: Observations,
@@ -48,13 +51,17 @@ function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
-  // Reporting the conflict makes the host review every second, so the next review soon notifies the successor.
+  // Reporting the conflict makes the host review every second, so the next review soon notifies the
+  // successor.
   return verdict === "fence"
     ? { changes, restarts: true }
     : { changes, conflict: outlivingConflict(member, successor) };
 }
 
-/** Restarts the member, so that the start decides about the successor. That start dials only the addresses in the record, so the successor is recorded first. Otherwise the member would restart for ever. */
+/**
+ * Restarts the member, so that the start decides about the successor. That start dials only the addresses in
+ * the record, so the successor is recorded first. Otherwise the member would restart for ever.
+ */
 function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
   if (peerUrl === undefined)
     return { changes: [{ kind: "note-successor", successor: lineage }], restarts: true };
@@ -67,7 +74,10 @@ function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Succe
   return { changes: isKnown ? [] : [addSuccessorUrl], restarts: true };
 }
 
-/** Reacts for a cluster that has outlived its successor. It serves until the successor cancels, or responds that it is in use. */
+/**
+ * Reacts for a cluster that has outlived its successor. It serves until the successor cancels, or responds
+ * that it is in use.
+ */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
   const isUsed = observations.reports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,

@@ -5,7 +5,10 @@ import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";
 import { judgeSuccessor } from "./verdicts";
 
-/** Returns what a running member does about a predecessor that has kept serving, or `undefined` if no predecessor reports that. */
+/**
+ * Returns what a running member does about a predecessor that has kept serving, or `undefined` if no
+ * predecessor reports that.
+ */
 export function reactAsSuccessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: own } = member;
   const predecessor = findPredecessor(member, observations);
@@ -29,7 +32,10 @@ export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "w
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
-/** Returns the current report of a predecessor. A report about an earlier recovery intent is out of date: `quorate recover --keep` has given those writes up since. */
+/**
+ * Returns the current report of a predecessor. A report about an earlier recovery intent is out of date:
+ * `quorate recover --keep` has given those writes up since.
+ */
 function findPredecessor(
   { lineage }: RunningMember,
   { reports }: Observations,
@@ -41,7 +47,10 @@ function findPredecessor(
   return current.find(({ state }) => state === "outlived") ?? current[0];
 }
 
-/** Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and get no report from the predecessor, that they may stay ready. */
+/**
+ * Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and
+ * get no report from the predecessor, that they may stay ready.
+ */
 function reportToPredecessor(
   { lineage }: RunningMember,
   predecessor: ReceivedSideReport,
@@ -49,8 +58,8 @@ function reportToPredecessor(
 ): Reaction["outgoingReport"] {
   const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
   if (!isUnused) return { report, urls: predecessor.urls };
-  // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices, for its peers. Even that is left
-  // out if the predecessor gets those notices too, or still serves.
+  // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices,
+  // for its peers. Even that is left out if the predecessor gets those notices too, or still serves.
   const notifiesPeers = predecessor.state !== "outlived" && !predecessor.readsNotices;
   return notifiesPeers ? { report, urls: [] } : undefined;
 }

@@ -1,4 +1,5 @@
-// Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a starting member yields to another cluster.
+// Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a
+// starting member yields to another cluster.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, StartInput } from "../inputs";
 import { findSuccessors, type Successor } from "../observations";
@@ -46,7 +47,8 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   switch (verdict) {
     case "follow": {
       const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...urls])];
-      // A failover keeps its members listed. But the operator may have removed the voters of the lost site since.
+      // A failover keeps its members listed. But the operator may have removed the voters of the lost site
+      // since.
       const mayBeUnlisted = !successor.isFailover || data!.isLearner !== true || undefined;
       return write(
         withRecoveryIntent(record, {
@@ -65,7 +67,10 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   }
 }
 
-/** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
+/**
+ * Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write
+ * after all.
+ */
 export function checkCancellation(
   { directory: { record }, responses }: StartInput,
   { clusterId }: Identity,

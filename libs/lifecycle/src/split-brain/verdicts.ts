@@ -1,8 +1,10 @@
 /**
- * Decides what happens when a cluster, the *predecessor*, meets the *successor* that a recovery has put in its place.
+ * Decides what happens when a cluster, the *predecessor*, meets the *successor* that a recovery has put in
+ * its place.
  *
- * The obvious rule is that the predecessor yields. But the operator has confirmed only the loss of its writes up to the recovery intent. It may
- * have kept serving since, while nobody has ever used the successor. So the rule goes by the writes of both:
+ * The obvious rule is that the predecessor yields. But the operator has confirmed only the loss of its writes
+ * up to the recovery intent. It may have kept serving since, while nobody has ever used the successor. So the
+ * rule goes by the writes of both:
  *
  * | the predecessor              | the successor               | the predecessor's members | the successor's members |
  * | ---------------------------- | --------------------------- | ------------------------- | ----------------------- |
@@ -11,12 +13,14 @@
  * | the same, but has no leader  | has taken no client's write | wait for a leader         | serve in a split brain  |
  * | has kept serving             | has taken writes            | are fenced                | serve in a split brain  |
  *
- * The two clusters can't agree on anything, and each member may be alone when they meet. So no member decides for its cluster. It gives up
- * only its own data, and only after it has stopped and found no write in them whose loss is unconfirmed. Whoever has such a write keeps it
- * in place, and says so in a `SideReport`. A lost report delays the end, but loses nothing.
+ * The two clusters can't agree on anything, and each member may be alone when they meet. So no member decides
+ * for its cluster. It gives up only its own data, and only after it has stopped and found no write in them
+ * whose loss is unconfirmed. Whoever has such a write keeps it in place, and says so in a `SideReport`. A
+ * lost report delays the end, but loses nothing.
  *
- * Only clocks can tell the writes after a recovery intent from those before it. If the predecessor's clock is behind, its writes of that many
- * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
+ * Only clocks can tell the writes after a recovery intent from those before it. If the predecessor's clock is
+ * behind, its writes of that many seconds count as confirmed. They are quarantined and reported, like all
+ * writes that the successor lacks.
  */
 import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "@quorate/lineage";
 import type { OwnData } from "../inputs";
@@ -28,7 +32,10 @@ export type PredecessorVerdict =
   | "follow"
   /** The member's data will be quarantined, and it joins the successor under a new id. */
   | "retire"
-  /** The member keeps serving, and asks the successor to cancel. If the successor has taken writes, its response fences this side. */
+  /**
+   * The member keeps serving, and asks the successor to cancel. If the successor has taken writes, its
+   * response fences this side.
+   */
   | "outlive"
   | "fence";
 
@@ -50,8 +57,9 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
 }
 
 /**
- * Judges a member of the predecessor that has kept serving. Cancelling the successor must lose nothing, so the predecessor must have all data
- * that the successor began with. It lacks some if it runs on older disks, or if the successor was made from a later cluster.
+ * Judges a member of the predecessor that has kept serving. Cancelling the successor must lose nothing, so
+ * the predecessor must have all data that the successor began with. It lacks some if it runs on older disks,
+ * or if the successor was made from a later cluster.
  *
  * @param isFenced True if the member is fenced already, and so knows that a successor is in use.
  */
@@ -99,8 +107,9 @@ function hasKeptServing(
 }
 
 /**
- * Whether a log that ends before the fork may still have writes of its own. Members that return from older disks elect a leader in a term
- * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
+ * Whether a log that ends before the fork may still have writes of its own. Members that return from older
+ * disks elect a leader in a term that the fork has passed. A member that only lags looks the same, so this is
+ * a reason to report its data, but not to keep them in use.
  */
 export function mayBeRolledBack(
   { last, lastSawLeaderAt = 0 }: OwnData,

@@ -4,7 +4,10 @@ import { checkTransitions, retirementIn, recordStatesOf } from "../record";
 import type { Run, Step } from "../step";
 import { resolveIdentity } from "./identity";
 
-/** Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could lose an acknowledged write. */
+/**
+ * Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could
+ * lose an acknowledged write.
+ */
 export function checkStep(input: StartInput, step: Step): void {
   const { directory, responses } = input;
   const { contents, record } = directory;

@@ -1,10 +1,12 @@
 /**
- * Data start at a new peer URL only if the member list has that URL, or if the operator says that the member has moved.
+ * Data start at a new peer URL only if the member list has that URL, or if the operator says that the member
+ * has moved.
  *
- * Data at a new address are either a member that has moved or a clone of it, and they look the same. A clone that ran would take the place
- * of an original that is down, or give up its own writes when the original's cluster is recovered. Only the operator knows which it is, and
- * says so with `member update` or with `--moved-from`. The flag names the former address, so it has no effect if it stays in the settings
- * and these are cloned later.
+ * Data at a new address are either a member that has moved or a clone of it, and they look the same. A clone
+ * that ran would take the place of an original that is down, or give up its own writes when the original's
+ * cluster is recovered. Only the operator knows which it is, and says so with `member update` or with
+ * `--moved-from`. The flag names the former address, so it has no effect if it stays in the settings and
+ * these are cloned later.
  */
 import { abandonedPeerUrls, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
@@ -61,7 +63,9 @@ function needsConfirmation(input: StartInput, identity: Identity): boolean {
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }
 
-/** Whether two lists of URLs have a host and port in common. A member that only turns TLS on has not moved. */
+/**
+ * Whether two lists of URLs have a host and port in common. A member that only turns TLS on has not moved.
+ */
 function haveCommonAddress(urls: readonly string[], otherUrls: readonly string[]): boolean {
   const addresses = otherUrls.map(withoutScheme);
   return urls.some((url) => addresses.includes(withoutScheme(url)));

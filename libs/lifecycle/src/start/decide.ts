@@ -8,9 +8,14 @@ import { decideWithData } from "./with-data";
 import { decideWithoutData } from "./without-data";
 
 /**
- * Returns what a starting member does next. These are considered in order, and the first that exists decides: unfinished work, the data of etcd, the member's own data, a running cluster. Only without any of them is a new cluster bootstrapped.
+ * Returns what a starting member does next. These are considered in order, and the first that exists decides:
+ * unfinished work, the data of etcd, the member's own data, a running cluster. Only without any of them is a
+ * new cluster bootstrapped.
  *
- * Each call returns only one step. If a decision needs missing information, the step is a query, and the host calls again with the response. So a former member takes several calls to leave: check for a successor, read the data, write the retirement, ask the leader, quarantine. A start that is killed in between resumes from what is on the disk.
+ * Each call returns only one step. If a decision needs missing information, the step is a query, and the host
+ * calls again with the response. So a former member takes several calls to leave: check for a successor, read
+ * the data, write the retirement, ask the leader, quarantine. A start that is killed in between resumes from
+ * what is on the disk.
  */
 export function decide(rawInput: StartInput): Step {
   const input = withoutReplacedClusters(rawInput);

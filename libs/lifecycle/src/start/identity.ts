@@ -2,7 +2,10 @@ import type { StartInput } from "../inputs";
 import { admittedIdOf, type Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
-/** Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are checked when its data are opened. Only an id that the leader has granted overrides the flag. */
+/**
+ * Returns the member's identity from its record. Ids in the flags of a raft-node count instead, and are
+ * checked when its data are opened. Only an id that the leader has granted overrides the flag.
+ */
 export function resolveIdentity({ flags, directory: { record } }: StartInput): Identity | undefined {
   const { explicitIds, name, cluster } = flags;
   if (explicitIds === undefined) return record.identity;
@@ -13,8 +16,9 @@ export function resolveIdentity({ flags, directory: { record } }: StartInput): I
 }
 
 /**
- * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have old ones, after a restore or
- * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
+ * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have
+ * old ones, after a restore or after a run with `--member-id`. If the log can't be read, the ids come from
+ * the anchor file.
  */
 export function adoptIdsFromLog(input: StartInput): Step | undefined {
   const { flags, directory } = input;

@@ -25,9 +25,10 @@ export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["e
 }
 
 /**
- * Protects data that were just taken over from etcd against being retired. A recovered cluster that knew its ancestor only from a backup
- * replaces every cluster with that id, and etcd's restore brings that id back. But these data are here on purpose. So the record says
- * that, and only a person may end one of the two clusters.
+ * Protects data that were just taken over from etcd against being retired. A recovered cluster that knew its
+ * ancestor only from a backup replaces every cluster with that id, and etcd's restore brings that id back.
+ * But these data are here on purpose. So the record says that, and only a person may end one of the two
+ * clusters.
  */
 export function protectRestoredData(input: StartInput): Step | undefined {
   const { record } = input.directory;

@@ -1,12 +1,14 @@
 /**
  * Decides the next step of a starting member whose directory has been used before.
  *
- * The obvious way is to open the data and take part in Raft. But the data may no longer be safe to vote with: they may be corrupt, be a clone
- * of a member that still runs, or belong to a cluster that `quorate recover` has replaced. A single vote with such data can lose
- * acknowledged writes. Deleting doubtful data is no better, because they may be the only copy of such writes.
+ * The obvious way is to open the data and take part in Raft. But the data may no longer be safe to vote with:
+ * they may be corrupt, be a clone of a member that still runs, or belong to a cluster that `quorate recover`
+ * has replaced. A single vote with such data can lose acknowledged writes. Deleting doubtful data is no
+ * better, because they may be the only copy of such writes.
  *
- * So every doubt is settled before the first vote, and data are never deleted. They are *retired*, which says in the record that they must
- * not vote again, and later *quarantined*, which moves them to another directory.
+ * So every doubt is settled before the first vote, and data are never deleted. They are *retired*, which says
+ * in the record that they must not vote again, and later *quarantined*, which moves them to another
+ * directory.
  */
 import { abandonedPeerUrls, recordAfterMove } from "../addresses";
 import type { StartWarning } from "../advice";
@@ -22,7 +24,10 @@ import { confirmMove } from "./confirm-move";
 import { decideForceNewCluster } from "./force";
 import { resolveIdentity } from "./identity";
 
-/** How long a member that has followed a recovery waits for a leader. The brokers find each other within this time, and the source of a recovery leads at once. */
+/**
+ * How long a member that has followed a recovery waits for a leader. The brokers find each other within this
+ * time, and the source of a recovery leads at once.
+ */
 const SOURCE_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
@@ -45,16 +50,23 @@ export function decideWithData(input: StartInput): Step {
   );
 }
 
-/** Refuses a separate raft-node whose flag names another cluster than its data. Unlike a member, it can't use the stored name, because its gateways go by the flag. */
+/**
+ * Refuses a separate raft-node whose flag names another cluster than its data. Unlike a member, it can't use
+ * the stored name, because its gateways go by the flag.
+ */
 function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): Step | undefined {
   const isOther = flags.isSeparateNode && cluster !== flags.cluster;
   return isOther ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
 }
 
-/** A clone must not start while its original runs: the peers would take it for a later start, and the original would retire. */
+/**
+ * A clone must not start while its original runs: the peers would take it for a later start, and the original
+ * would retire.
+ */
 function refuseClone(input: StartInput, identity: Identity): Step | undefined {
   const { name, peers } = identity;
-  // A clone under another name is found later, when it uses the member id. Without peers, nobody could make the original retire.
+  // A clone under another name is found later, when it uses the member id. Without peers, nobody could make
+  // the original retire.
   if (input.flags.name !== name || peers.length === 0) return undefined;
   const originalUrl = findRunningOriginal(input, identity);
   if (typeof originalUrl === "object") return ask(originalUrl);
@@ -84,14 +96,16 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
     case "granted":
       return write({ ...record, recovery: NONE });
     case "refused": {
-      // The leader refuses, for example because the id was removed. "replaced" makes the member quarantine its data and join under a new id, even without `--auto-heal`.
+      // The leader refuses, for example because the id was removed. "replaced" makes the member quarantine
+      // its data and join under a new id, even without `--auto-heal`.
       const rejoin = [...peers, ...(record.addresses.formerPeers ?? [])];
       const retirement = { state: "replaced", clusterId } as const;
       return write({ ...withAddresses(record, { rejoin }), recovery: NONE, retirement });
     }
     case "pending": {
-      // The source may be lost for good. Only a running member shows its data to the next recovery, and meets that one's cluster. So
-      // without a leader the member runs after a while, and `review` restarts it once there is one.
+      // The source may be lost for good. Only a running member shows its data to the next recovery, and meets
+      // that one's cluster. So without a leader the member runs after a while, and `review` restarts it once
+      // there is one.
       const hasLeader =
         findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
       const givesUp = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= SOURCE_WAIT_MS;

@@ -39,7 +39,8 @@ function findFlagConflict(input: StartInput): RefusalReason | undefined {
   const isJoining = needsNewId(input);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
-  // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
+  // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if
+  // its data were lost.
   const mayHaveOtherFiles = flags.isSeparateNode
     ? hasAbandonedFormerId(input)
     : isJoining || whenEmpty === "found";

@@ -10,7 +10,10 @@ export interface InitialMemberIdentity extends InitialMember {
   readonly id: bigint;
 }
 
-/** Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all initial members know all ids from the start. */
+/**
+ * Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all
+ * initial members know all ids from the start.
+ */
 export function initialMemberId(peerUrls: readonly string[], token: string): bigint {
   return hashToId([...peerUrls].sort().join("") + token);
 }
@@ -28,8 +31,8 @@ export function withInitialMemberIds(
 /**
  * Derives the id of a new cluster from its initial members.
  *
- * @param directories Ids of the initial members' data directories. They make sure that initial members with new disks get a new cluster id.
- *   Without them, the id is the same as in etcd.
+ * @param directories Ids of the initial members' data directories. They make sure that initial members with
+ *   new disks get a new cluster id. Without them, the id is the same as in etcd.
  */
 export function bootstrapClusterId(
   members: readonly bigint[],

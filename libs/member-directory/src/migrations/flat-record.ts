@@ -1,8 +1,10 @@
 /**
- * Format 1 of a member's record: a flat list of optional fields in `lifecycle.json`, with parts of it repeated in `founding.json` and
- * `admission.json`. The oldest directories have only those two files, or none of the three.
+ * Format 1 of a member's record: a flat list of optional fields in `lifecycle.json`, with parts of it
+ * repeated in `founding.json` and `admission.json`. The oldest directories have only those two files, or none
+ * of the three.
  *
- * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without changing it.
+ * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without
+ * changing it.
  */
 import {
   lineageOf,
@@ -63,7 +65,9 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
 
 export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 
-/** The format 1 files in a raft-node's directory. A field is `undefined` if its file is missing or corrupt. */
+/**
+ * The format 1 files in a raft-node's directory. A field is `undefined` if its file is missing or corrupt.
+ */
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
   readonly bootstrap?: z.infer<typeof BOOTSTRAP_FILE_SCHEMA> | undefined;
@@ -97,7 +101,10 @@ export function upgradeOldFiles(files: OldFiles): MemberRecord {
   return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, source));
 }
 
-/** Merges the files into one flat record. The two small files were written last, and some builds wrote only them. So they win wherever they differ from `lifecycle.json`. */
+/**
+ * Merges the files into one flat record. The two small files were written last, and some builds wrote only
+ * them. So they win wherever they differ from `lifecycle.json`.
+ */
 function mergeOldFiles({
   record: storedRecord,
   bootstrap,
@@ -135,7 +142,10 @@ function recoveryOf({ succession: intent, mayBeUnlisted }: FlatRecord): MemberRe
   return intent === undefined ? { state } : { state: "applying", order: intent, next: state };
 }
 
-/** Some builds didn't clear one field when they set the next, and a kill may have left two. An unfinished check is repeated then. */
+/**
+ * Some builds didn't clear one field when they set the next, and a kill may have left two. An unfinished
+ * check is repeated then.
+ */
 function cancellationOf({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
   if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
   if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
@@ -147,7 +157,10 @@ function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/** Converts a format 1 failover intent, which has no revision. The failover is completed if the log already has its entry, and dropped otherwise. */
+/**
+ * Converts a format 1 failover intent, which has no revision. The failover is completed if the log already
+ * has its entry, and dropped otherwise.
+ */
 function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): RecoveryIntent {
   const { clusterId, held: fork, orderedAt: at, abandoned = [] } = intent;
   const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));

@@ -13,7 +13,10 @@ const ADMISSION_FILE = "admission.json";
 
 const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ format: z.literal(1) }) };
 
-/** Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format. Changes nothing. */
+/**
+ * Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format.
+ * Changes nothing.
+ */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const record = readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
   const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), {
@@ -31,7 +34,10 @@ export function readOldRecord(dataDir: string): MemberRecord | undefined {
   return upgradeOldFiles({ record, bootstrap, admission, hasLog, anchor });
 }
 
-/** Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from then on, so a crash in between does no harm. */
+/**
+ * Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from
+ * then on, so a crash in between does no harm.
+ */
 export function removeOldFiles(dataDir: string): void {
   for (const name of [BOOTSTRAP_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
 }

@@ -15,7 +15,10 @@ import { messageOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate/storage";
 
-/** The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened it may use it. */
+/**
+ * The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened
+ * it may use it.
+ */
 export class AnchorFile implements AnchorMedium {
   #descriptor: number | undefined;
 

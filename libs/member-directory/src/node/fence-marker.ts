@@ -4,10 +4,16 @@ import { join } from "node:path";
 import * as z from "zod";
 import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 
-/** The part of a member that is corrupt. "state" can be fetched from other members. "log" can't: it holds what this member has acknowledged. */
+/**
+ * The part of a member that is corrupt. "state" can be fetched from other members. "log" can't: it holds what
+ * this member has acknowledged.
+ */
 export type CorruptPart = "state" | "log";
 
-/** Says why a member must not run with its data. It is stored as a marker file beside the data, which only an operator's command removes. */
+/**
+ * Says why a member must not run with its data. It is stored as a marker file beside the data, which only an
+ * operator's command removes.
+ */
 export interface FenceMarker {
   readonly part: CorruptPart;
   /** The corruption, as a text for people. */
@@ -17,7 +23,10 @@ export interface FenceMarker {
   readonly memberName: string;
   /** In hexadecimal. */
   readonly memberId: string;
-  /** True if the member was the only voter and its log no longer has all entries. Then no other member has the lost data. */
+  /**
+   * True if the member was the only voter and its log no longer has all entries. Then no other member has the
+   * lost data.
+   */
   readonly isOnlyCopy: boolean;
 }
 
@@ -45,7 +54,10 @@ export function readFence(dataDir: string): FenceMarker | undefined {
   return parseFenceMarker(readFileSync(path, "utf8"));
 }
 
-/** Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters most. */
+/**
+ * Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters
+ * most.
+ */
 export function writeFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;

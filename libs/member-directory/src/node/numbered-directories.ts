@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 
-/** Data that a member gives up are never deleted. They are quarantined in a directory whose name is a prefix and a number. */
+/**
+ * Data that a member gives up are never deleted. They are quarantined in a directory whose name is a prefix
+ * and a number.
+ */
 
 export function namesWithPrefix(directory: string, prefix: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => name.startsWith(prefix)) : [];
@@ -16,7 +19,10 @@ export function nextNumberedName(directory: string, prefix: string): string {
   return `${prefix}${1 + maxOf([0, ...numbers.filter(Number.isInteger)])}`;
 }
 
-/** Moves those of `names` that exist in `from`, in this order, and makes that durable. After a crash it may be repeated. */
+/**
+ * Moves those of `names` that exist in `from`, in this order, and makes that durable. After a crash it may be
+ * repeated.
+ */
 export function moveInto(destination: string, from: string, names: readonly string[]): void {
   mkdirSync(destination, { recursive: true, mode: 0o700 });
   syncDirectory(from);

@@ -12,14 +12,16 @@ const QUARANTINE_PREFIX = "set-aside-";
 const UNFINISHED_DIRECTORY = "setting-aside";
 /** A temporary directory that holds a replica while it is inspected. */
 export const SCRATCH_DIRECTORY = "measured.copy";
-/** The file that says where the backups are. It is never quarantined, because that is when it matters most. */
+/**
+ * The file that says where the backups are. It is never quarantined, because that is when it matters most.
+ */
 export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
 
 /**
- * Moves all of a member into a new directory inside `dataDir`, which may be the root of a volume. After a crash, a second call
- * finishes the work.
+ * Moves all of a member into a new directory inside `dataDir`, which may be the root of a volume. After a
+ * crash, a second call finishes the work.
  *
  * @returns The new directory.
  */
@@ -57,7 +59,8 @@ export function reasonNotToQuarantine(
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // The leader limits how often members are replaced. It doesn't learn of states that were fetched again, so those are counted here.
+  // The leader limits how often members are replaced. It doesn't learn of states that were fetched again, so
+  // those are counted here.
   const recent = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );

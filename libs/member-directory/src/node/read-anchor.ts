@@ -8,8 +8,8 @@ export const ANCHOR_FILE = "anchor";
 export const LOG_DIRECTORY = "raft";
 
 /**
- * Returns a member's ids and the end of its log without opening its databases, so the member need not run. After a crash
- * the log may hold up to 1000 more entries.
+ * Returns a member's ids and the end of its log without opening its databases, so the member need not run.
+ * After a crash the log may hold up to 1000 more entries.
  *
  * @returns `undefined` if the directory holds no member, or its anchor is corrupt.
  */

@@ -12,19 +12,26 @@ export class RecoveryRefusedError extends Error {
 
 const STATE = "state";
 export const CORRUPT_STATE_PREFIX = "state.damaged-";
-/** The prefix of an empty file whose name records when a corrupt state was quarantined. It needs no disk space, and survives a copy of the directory. */
+/**
+ * The prefix of an empty file whose name records when a corrupt state was quarantined. It needs no disk
+ * space, and survives a copy of the directory.
+ */
 const QUARANTINE_TIME_PREFIX = "set-aside-at-";
-/** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
+/**
+ * A raft-node's record of the writes that its state may have lost. Without this file it may have lost any.
+ */
 export const BOOT_FILE = "state-boot.json";
 
 /**
- * Quarantines the corrupt state of a fenced member and lifts the fence. Log, vote and identity stay. At its next start the member
- * builds a new state from its log or from another member's snapshot. Nothing is deleted.
+ * Quarantines the corrupt state of a fenced member and lifts the fence. Log, vote and identity stay. At its
+ * next start the member builds a new state from its log or from another member's snapshot. Nothing is
+ * deleted.
  *
  * Every step can be repeated after a crash, because the fence is removed last.
  *
  * @returns The new path of the corrupt state; `undefined` if there was none.
- * @throws {RecoveryRefusedError} The member is not fenced, its log is corrupt, or no other member has its data.
+ * @throws {RecoveryRefusedError} The member is not fenced, its log is corrupt, or no other member has its
+ *   data.
  */
 export function recoverMember(dataDir: string): string | undefined {
   const marker = existsSync(join(dataDir, "raft")) ? readFence(dataDir) : undefined;
@@ -48,7 +55,10 @@ export function recoverMember(dataDir: string): string | undefined {
   return hasState ? quarantinePath : undefined;
 }
 
-/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Without the file that records this, the directory's ctime is used. */
+/**
+ * Returns when a corrupt state was quarantined, in milliseconds since 1970. Without the file that records
+ * this, the directory's ctime is used.
+ */
 export function quarantinedAt(path: string): number {
   const stats = lstatSync(path);
   const timeFile = stats.isDirectory()

@@ -9,7 +9,10 @@ export const STAGED_DATA_DIRECTORY = "initial-backup.new";
 /** The name of the staging directory once its data are complete. */
 const COMPLETE_DIRECTORY = "initial-backup.done";
 
-/** Moves the staged data into the raft-node's directory. That may be the root of a volume, which no rename can replace. So the files move one by one, and after a crash a second call finishes the work. */
+/**
+ * Moves the staged data into the raft-node's directory. That may be the root of a volume, which no rename can
+ * replace. So the files move one by one, and after a crash a second call finishes the work.
+ */
 export function installStagedData(dataDir: string): void {
   const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
   if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA_DIRECTORY), completeDirectory);

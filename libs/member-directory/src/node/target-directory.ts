@@ -15,9 +15,9 @@ export class RestoreTargetError extends Error {
 }
 
 /**
- * Fills a directory completely or not at all. `fill` works in a directory beside `target`, which is renamed at the end.
- * An empty directory that exists, such as a volume, is filled in place. Meanwhile a marker file keeps members from starting
- * there.
+ * Fills a directory completely or not at all. `fill` works in a directory beside `target`, which is renamed
+ * at the end. An empty directory that exists, such as a volume, is filled in place. Meanwhile a marker file
+ * keeps members from starting there.
  *
  * @param fill If it throws, its files are removed.
  * @throws {RestoreTargetError} `target` is a file, or not empty.
@@ -95,7 +95,10 @@ export function isHalfRestored(directory: string): boolean {
   return existsSync(join(directory, RESTORING_MARKER));
 }
 
-/** Writes the marker file that keeps any member from starting in this directory. It is on disk when this returns. */
+/**
+ * Writes the marker file that keeps any member from starting in this directory. It is on disk when this
+ * returns.
+ */
 export function markHalfRestored(directory: string): void {
   writeFileSync(join(directory, RESTORING_MARKER), "", { mode: 0o600, flush: true });
   syncDirectory(directory);

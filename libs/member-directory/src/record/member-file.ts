@@ -14,7 +14,11 @@ const MEMBER_JSON = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shap
 /** The file with the identity of a member, beside its directory `member`. */
 export const MEMBER_FILE = "member.json";
 
-/** Returns `undefined` before the first start. @throws {StoredMemberError} The file can't be read or is corrupt. */
+/**
+ * Returns `undefined` before the first start.
+ *
+ * @throws {StoredMemberError} The file can't be read or is corrupt.
+ */
 export function readMember(dataDir: string): Identity | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command

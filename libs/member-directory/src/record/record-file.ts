@@ -13,7 +13,8 @@ import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
- * Returns the record in a raft-node's directory, and changes nothing there. If the file is missing or corrupt, the record is inferred from the log.
+ * Returns the record in a raft-node's directory, and changes nothing there. If the file is missing or
+ * corrupt, the record is inferred from the log.
  *
  * @throws {StorageFormatError} A newer build wrote the file.
  */
@@ -21,7 +22,10 @@ export function readRecord(dataDir: string): MemberRecord {
   return storedRecord(dataDir) ?? inferRecordFromLog(dataDir);
 }
 
-/** The record is on disk when this returns. An unchanged one isn't written, because a member must be able to start on a full disk. */
+/**
+ * The record is on disk when this returns. An unchanged one isn't written, because a member must be able to
+ * start on a full disk.
+ */
 export function writeRecord(dataDir: string, record: MemberRecord): void {
   const stored = storedRecord(dataDir);
   if (stored !== undefined && isDeepStrictEqual(asJson(stored), asJson(record))) return;
@@ -29,7 +33,10 @@ export function writeRecord(dataDir: string, record: MemberRecord): void {
   replaceRecord(dataDir, record);
 }
 
-/** Rewrites a record of an older format in the current one. On a full disk it stays as it is, until its next change or the next start. */
+/**
+ * Rewrites a record of an older format in the current one. On a full disk it stays as it is, until its next
+ * change or the next start.
+ */
 export function migrateRecord(dataDir: string): void {
   const stored = storedRecord(dataDir);
   try {
@@ -59,7 +66,10 @@ function storedRecord(dataDir: string): MemberRecord | undefined {
   return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
 }
 
-/** Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may have held an id that the leader granted, so the id in the anchor is used then. */
+/**
+ * Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may
+ * have held an id that the leader granted, so the id in the anchor is used then.
+ */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;

@@ -1,5 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- a small file, which changes only at the start or in a command */
-// `recovered.json` has those parts of a member's record that must outlast a quarantine, which moves `lifecycle.json` away with the data.
+// `recovered.json` has those parts of a member's record that must outlast a quarantine, which moves
+// `lifecycle.json` away with the data.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { NONE, type MemberRecord } from "@quorate/lifecycle";
@@ -41,7 +42,8 @@ export function writeRecoveredFile(directory: string, record: MemberRecord): voi
 }
 
 /**
- * Returns the record, updated from `recovered.json`. That file is written first, so it wins where the two differ.
+ * Returns the record, updated from `recovered.json`. That file is written first, so it wins where the two
+ * differ.
  *
  * @param directory `--data-dir`.
  */
@@ -56,7 +58,10 @@ export function withRecoveredFile(directory: string, record: MemberRecord): Memb
   };
 }
 
-/** The file outlives the data when an operator restores `member/`. So its ids count only for a cluster that a recovery can have made. */
+/**
+ * The file outlives the data when an operator restores `member/`. So its ids count only for a cluster that a
+ * recovery can have made.
+ */
 function resolveLineage(
   { identity, lineage }: MemberRecord,
   formerIds: readonly bigint[],
@@ -68,7 +73,9 @@ function resolveLineage(
   return isOwn ? { clusterId, ancestors: formerIds.map((id) => ({ clusterId: id })) } : undefined;
 }
 
-/** A kill between the two files may leave an unfinished check beside `cancelled`. The check is repeated then. */
+/**
+ * A kill between the two files may leave an unfinished check beside `cancelled`. The check is repeated then.
+ */
 function resolveCancellation(
   { cancellation }: MemberRecord,
   cancelled: z.infer<typeof RECOVERY_ID> | undefined,

@@ -7,7 +7,11 @@ import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
-/** The file with the recovery intent: what the operator has confirmed in `quorate recover`. It lies in the raft-node's directory, so only the owner of the data can write it. It isn't a part of the record, because a running member writes that too. */
+/**
+ * The file with the recovery intent: what the operator has confirmed in `quorate recover`. It lies in the
+ * raft-node's directory, so only the owner of the data can write it. It isn't a part of the record, because a
+ * running member writes that too.
+ */
 export const SUCCESSION_FILE = "succession.json";
 export const SUCCESSION_FORMAT = 1;
 

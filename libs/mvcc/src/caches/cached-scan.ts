@@ -4,12 +4,18 @@ import { isBefore } from "../model/key-range";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
 import type { KeyValueCache } from "./key-value-cache";
 
-/** The number of rows in a chunk. The first chunk has the expected number of rows, or else `first`. Each later one is twice as large, up to `max`. */
+/**
+ * The number of rows in a chunk. The first chunk has the expected number of rows, or else `first`. Each later
+ * one is twice as large, up to `max`.
+ */
 const CHUNK_ROWS = { first: 16, max: 256 };
 /** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
 
-/** Keys are copied into their own arena, so that a caller that retains a key doesn't keep the memory of rows alive. */
+/**
+ * Keys are copied into their own arena, so that a caller that retains a key doesn't keep the memory of rows
+ * alive.
+ */
 const KEY_ARENA = new ByteArena();
 const ROW_ARENA = new ByteArena();
 
@@ -22,7 +28,10 @@ export interface CachedScanBounds {
 export interface CachedScanDependencies {
   readonly engine: ReadView;
   readonly cache: KeyValueCache;
-  /** If true, the reader gets views into the cache's memory, including large values. If false, it gets copies of the rows. */
+  /**
+   * If true, the reader gets views into the cache's memory, including large values. If false, it gets copies
+   * of the rows.
+   */
   readonly isZeroCopy: boolean;
 }
 
@@ -32,7 +41,11 @@ interface Gap {
   readonly to: Uint8Array | undefined;
 }
 
-/** A forward scan of `latest`, in chunks. A chunk comes from the cache if the cache has all its keys. Otherwise it is read from the engine, and may be admitted to the cache. The store must not change during the scan. */
+/**
+ * A forward scan of `latest`, in chunks. A chunk comes from the cache if the cache has all its keys.
+ * Otherwise it is read from the engine, and may be admitted to the cache. The store must not change during
+ * the scan.
+ */
 export class CachedScan implements RowIterator {
   /** The start of the next chunk; `undefined` if there is none. */
   #nextChunkStart: Uint8Array | undefined;

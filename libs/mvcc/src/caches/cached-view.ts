@@ -37,7 +37,10 @@ export class CachedView implements ReadView {
     return this.engine.hasLastingValues;
   }
 
-  /** Runs `read` without copying the bytes that it gets from the cache. The result is valid only until the cache is changed or reclaims memory. */
+  /**
+   * Runs `read` without copying the bytes that it gets from the cache. The result is valid only until the
+   * cache is changed or reclaims memory.
+   */
   readZeroCopy<Result>(read: () => Result): Result {
     this.#isZeroCopy = true;
     try {
@@ -55,7 +58,10 @@ export class CachedView implements ReadView {
     return row;
   }
 
-  /** Reads several rows. They are not added to the cache, because the callers are writes, which replace these rows next. */
+  /**
+   * Reads several rows. They are not added to the cache, because the callers are writes, which replace these
+   * rows next.
+   */
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column !== "latest") return this.engine.getMany(column, keys);
     const cached = keys.map((key) => this.cache.getRow(key));

@@ -26,9 +26,12 @@ export interface RecordRun {
 const PAGE_OVERHEAD_BYTES = 500;
 
 /**
- * The cache's index: it finds records by key, and lists them in key order. It is a B+-tree with two levels: a sorted list of pages, which together cover all possible keys. A complete page can also prove that a key doesn't exist, and serve scans.
+ * The cache's index: it finds records by key, and lists them in key order. It is a B+-tree with two levels: a
+ * sorted list of pages, which together cover all possible keys. A complete page can also prove that a key
+ * doesn't exist, and serve scans.
  *
- * Records are scattered in memory, so each access to one is likely to miss the CPU caches. A lookup therefore searches a page by its hash tags, and not by comparing keys.
+ * Records are scattered in memory, so each access to one is likely to miss the CPU caches. A lookup therefore
+ * searches a page by its hash tags, and not by comparing keys.
  *
  * The index has one cursor. `find` positions it, and changes apply at that position.
  */
@@ -82,7 +85,11 @@ export class KeyIndex {
     return records;
   }
 
-  /** Moves the cursor to the key, or at least to its page. @returns True if the index has the key. */
+  /**
+   * Moves the cursor to the key, or at least to its page.
+   *
+   * @returns True if the index has the key.
+   */
   find(key: Uint8Array): boolean {
     const tag = hashTag(key);
     // Try the cursor's slot and the next one first, because keys are often looked up twice, or in order.
@@ -182,8 +189,9 @@ export class KeyIndex {
   }
 
   /**
-   * Moves the cursor to the start of the key's page. Keys of a store have long common prefixes. The bytes that the key shares with both
-   * bounds of the search are in all keys between them, so they aren't compared again.
+   * Moves the cursor to the start of the key's page. Keys of a store have long common prefixes. The bytes
+   * that the key shares with both bounds of the search are in all keys between them, so they aren't compared
+   * again.
    */
   #seekPage(key: Uint8Array): void {
     const pages = this.#pages;
@@ -204,7 +212,10 @@ export class KeyIndex {
     this.#moveTo(low - 1, 0);
   }
 
-  /** Moves the cursor to the first key of its page that isn't before `key`. The last key is tried first, because keys often come in order. */
+  /**
+   * Moves the cursor to the first key of its page that isn't before `key`. The last key is tried first,
+   * because keys often come in order.
+   */
   #seekInPage(key: Uint8Array): void {
     const { addresses, size } = this.#page;
     let low = 0;
@@ -226,7 +237,10 @@ export class KeyIndex {
     );
   }
 
-  /** Compares the key with `length` bytes of `other` from `start` on. The first `equalLength` bytes of both are equal. */
+  /**
+   * Compares the key with `length` bytes of `other` from `start` on. The first `equalLength` bytes of both
+   * are equal.
+   */
   #compare(key: Uint8Array, other: Uint8Array, start: number, length: number, equalLength: number): number {
     const end = Math.min(key.length, length);
     let offset = equalLength;

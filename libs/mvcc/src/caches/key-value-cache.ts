@@ -1,9 +1,16 @@
 /**
  * Caches the current key-values in memory, in key order.
  *
- * Each row that comes from the engine is an `ArrayBuffer` of its own, and allocating and collecting those takes most of the time of a list request. So the cache stores each key, its row of `latest` and its large value as one record in a slab. Writes update the cache. If the whole store fits, a get, a list and the lookup of a put need the engine only for values that the cache hasn't loaded yet, or that are too large for it.
+ * Each row that comes from the engine is an `ArrayBuffer` of its own, and allocating and collecting those
+ * takes most of the time of a list request. So the cache stores each key, its row of `latest` and its large
+ * value as one record in a slab. Writes update the cache. If the whole store fits, a get, a list and the
+ * lookup of a put need the engine only for values that the cache hasn't loaded yet, or that are too large for
+ * it.
  *
- * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one. If memory is short, it evicts from the oldest slab instead. A record that was read since it was written then gets a second chance. Any other record first loses its value, and the next time its row.
+ * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next
+ * `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one.
+ * If memory is short, it evicts from the oldest slab instead. A record that was read since it was written
+ * then gets a second chance. Any other record first loses its value, and the next time its row.
  */
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
@@ -13,18 +20,33 @@ import { KeyIndex } from "./key-index";
 import { RecentMisses } from "./recent-misses";
 import { Slabs, type Address } from "./slabs";
 
-/** The bounds for the size of a slab. A large cache uses the maximum, and so caches key-values of up to 64 KiB. Larger ones are read fast enough from the engine. */
+/**
+ * The bounds for the size of a slab. A large cache uses the maximum, and so caches key-values of up to 64
+ * KiB. Larger ones are read fast enough from the engine.
+ */
 const SLAB_BYTES = { min: 256, max: 256 * 1024 };
 const SLABS_MIN = 16;
 const PAGE_KEYS = { min: 4, max: 256 };
 
-/** Watermarks, as fractions of the memory limit. Above `full` the cache admits only data that are read repeatedly. Above `evict` it evicts records, and it is cleared if the index alone takes more than `index`. */
+/**
+ * Watermarks, as fractions of the memory limit. Above `full` the cache admits only data that are read
+ * repeatedly. Above `evict` it evicts records, and it is cleared if the index alone takes more than `index`.
+ */
 const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
-/** The tolerated fragmentation: gaps may take this fraction of the memory of the live records. A lower value would make each write move more records. */
+/**
+ * The tolerated fragmentation: gaps may take this fraction of the memory of the live records. A lower value
+ * would make each write move more records.
+ */
 const GAP_FRACTION_MAX = 1 / 3;
-/** How many slabs one `reclaim` call frees at most. It may free this many more for each slab that was filled since the last call. */
+/**
+ * How many slabs one `reclaim` call frees at most. It may free this many more for each slab that was filled
+ * since the last call.
+ */
 const SLABS_PER_RECLAIM = 4;
-/** How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab and at most `bytesMax`. */
+/**
+ * How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab
+ * and at most `bytesMax`.
+ */
 const SPARE_MEMORY = { fraction: 1 / 4, bytesMax: 16 * 1024 * 1024 };
 
 const MISS_KIND = { rows: 1, values: 2 };
@@ -36,7 +58,10 @@ export interface CachedRows {
   readonly next: Uint8Array | undefined;
 }
 
-/** A cached row whose key and value views are created only when they are read. Most readers need only one of them. */
+/**
+ * A cached row whose key and value views are created only when they are read. Most readers need only one of
+ * them.
+ */
 class RecordRow implements Row {
   constructor(
     private readonly slabs: Slabs,
@@ -60,9 +85,15 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /** The records with large values that writes have replaced since the last `reclaim`. Watchers request these values next. */
+  /**
+   * The records with large values that writes have replaced since the last `reclaim`. Watchers request these
+   * values next.
+   */
   readonly #superseded: Address[] = [];
-  /** The records of `#superseded`, by main and sub revision. They are moved here when the first value is looked up. */
+  /**
+   * The records of `#superseded`, by main and sub revision. They are moved here when the first value is
+   * looked up.
+   */
   readonly #supersededByRevision = new Map<Revision, Map<number, Address>>();
   #limit: number;
   #usedBytesAtLastReclaim = 0;
@@ -93,7 +124,10 @@ export class KeyValueCache {
     this.#limit = Math.min(bytes, this.bytesMax);
   }
 
-  /** Returns the key's row of `latest`, `undefined` if the store has no such key, or "unknown" on a cache miss. */
+  /**
+   * Returns the key's row of `latest`, `undefined` if the store has no such key, or "unknown" on a cache
+   * miss.
+   */
   getRow(key: Uint8Array): Uint8Array | undefined | "unknown" {
     if (!this.#index.find(key)) return this.#index.isComplete ? undefined : "unknown";
     this.#slabs.markRead(this.#index.address);
@@ -139,7 +173,10 @@ export class KeyValueCache {
     if (this.#shouldAdmit(key, MISS_KIND.rows, key.length + row.length)) this.#addRow(key, row);
   }
 
-  /** Adds the rows that a scan of the engine returned, if the admission policy accepts them. They must be all rows from `from` (included) to `to` (excluded). */
+  /**
+   * Adds the rows that a scan of the engine returned, if the admission policy accepts them. They must be all
+   * rows from `from` (included) to `to` (excluded).
+   */
   admitRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (!this.#shouldAdmit(from, MISS_KIND.rows, bytes)) return;
@@ -147,7 +184,10 @@ export class KeyValueCache {
     if (areAllAdded && this.#hasCapacity) this.#index.markComplete(from, to);
   }
 
-  /** Adds large values that were read from the engine, if the admission policy accepts them. The values of superseded versions are ignored. */
+  /**
+   * Adds large values that were read from the engine, if the admission policy accepts them. The values of
+   * superseded versions are ignored.
+   */
   admitValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void {
     const bytes = values.reduce((sum, { length }) => sum + length, 0);
     if (!this.#shouldAdmit(versions[0]!.key, MISS_KIND.values, bytes)) return;
@@ -162,7 +202,8 @@ export class KeyValueCache {
   }
 
   /**
-   * Applies a put or delete to the cache. It must be called for each change of `latest`, before the next read.
+   * Applies a put or delete to the cache. It must be called for each change of `latest`, before the next
+   * read.
    *
    * @param row `undefined`: the key is deleted.
    * @param value The large value to which the row refers.
@@ -192,7 +233,8 @@ export class KeyValueCache {
   }
 
   /**
-   * Reclaims memory by defragmentation and eviction, with a bounded amount of work. All views that the cache has returned become invalid.
+   * Reclaims memory by defragmentation and eviction, with a bounded amount of work. All views that the cache
+   * has returned become invalid.
    *
    * @returns True if more work is left.
    */
@@ -233,7 +275,10 @@ export class KeyValueCache {
     return this.#hasCapacity && this.#slabs.canStore(bytes);
   }
 
-  /** The admission policy: a cache that isn't full accepts everything, and a full one only reads that miss repeatedly. */
+  /**
+   * The admission policy: a cache that isn't full accepts everything, and a full one only reads that miss
+   * repeatedly.
+   */
   #shouldAdmit(firstKey: Uint8Array, kind: number, bytes: number): boolean {
     if (!this.#isFull) return true;
     return this.#hasCapacity && this.#misses.recordMiss(firstKey, kind, bytes, WATERMARKS.full * this.#limit);
@@ -284,7 +329,10 @@ export class KeyValueCache {
     this.#index.delete();
   }
 
-  /** Empties the cache. This is needed because index pages without records are never evicted singly. They fill the cache if many small ranges are read that lie far apart. */
+  /**
+   * Empties the cache. This is needed because index pages without records are never evicted singly. They fill
+   * the cache if many small ranges are read that lie far apart.
+   */
   #clear(): void {
     for (const addresses of this.#index.clear()) for (const address of addresses) this.#slabs.remove(address);
   }
@@ -310,7 +358,10 @@ export class KeyValueCache {
     if (this.#slabs.wasRead(address)) this.#slabs.markRead(moved);
   };
 
-  /** Second-chance eviction: a record that was read is moved as it is. Any other loses its value, or is evicted if it has none. */
+  /**
+   * Second-chance eviction: a record that was read is moved as it is. Any other loses its value, or is
+   * evicted if it has none.
+   */
   readonly #evictOrRelocate = (address: Address): void => {
     const slabs = this.#slabs;
     if (slabs.wasRead(address)) this.#append(address, slabs.value(address));

@@ -9,13 +9,18 @@ import {
   versionOfLatest,
 } from "../rows/latest-row";
 
-/** The location of a record: the number of its slab in the upper bits, and its offset in 32-bit words in the lower bits. */
+/**
+ * The location of a record: the number of its slab in the upper bits, and its offset in 32-bit words in the
+ * lower bits.
+ */
 export type Address = number;
 
 /** A block of memory that is filled with records from its start. */
 export interface Slab {
   readonly number: number;
-  /** The slab's memory. It has its own field, because reading the `buffer` property of a typed array is slow. */
+  /**
+   * The slab's memory. It has its own field, because reading the `buffer` property of a typed array is slow.
+   */
   readonly memory: ArrayBuffer;
   readonly bytes: Buffer;
   readonly words: Uint32Array;
@@ -24,7 +29,10 @@ export interface Slab {
   liveBytes: number;
 }
 
-/** A record has a header of three 32-bit words, and then a key, its row of `latest`, and optionally its large value. The header has the three lengths. Its first word also has two flags. */
+/**
+ * A record has a header of three 32-bit words, and then a key, its row of `latest`, and optionally its large
+ * value. The header has the three lengths. Its first word also has two flags.
+ */
 const RECORD_HEADER_BYTES = 12;
 const REMOVED = 1;
 const WAS_READ = 2;
@@ -34,7 +42,11 @@ const RECORD_FRACTION_MAX = 1 / 4;
 /** The number of possible addresses. An address has 31 bits. */
 const ADDRESS_COUNT = 2 ** 31;
 
-/** A slab allocator that stores records in a few large blocks, so that the garbage collector never sees them. New records are appended to the newest slab. A removed record leaves a gap until its whole slab is freed, so views of it stay valid until then. */
+/**
+ * A slab allocator that stores records in a few large blocks, so that the garbage collector never sees them.
+ * New records are appended to the newest slab. A removed record leaves a gap until its whole slab is freed,
+ * so views of it stay valid until then.
+ */
 export class Slabs {
   /** All slabs, indexed by their number. */
   readonly #slabs: (Slab | undefined)[] = [];
@@ -106,7 +118,11 @@ export class Slabs {
     return address;
   }
 
-  /** Replaces the row of a record in place. @returns False if the record has a value, or a row of another length. */
+  /**
+   * Replaces the row of a record in place.
+   *
+   * @returns False if the record has a value, or a row of another length.
+   */
   overwrite(address: Address, row: Uint8Array): boolean {
     const { bytes, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
@@ -125,7 +141,10 @@ export class Slabs {
     this.#liveBytes -= size;
   }
 
-  /** Returns the slab memory that contains a record's key, from {@link keyStart} on. Searches use it, because a view of the key would allocate an object. */
+  /**
+   * Returns the slab memory that contains a record's key, from {@link keyStart} on. Searches use it, because
+   * a view of the key would allocate an object.
+   */
   slabBuffer(address: Address): Buffer {
     return this.#slabOf(address).bytes;
   }
@@ -153,7 +172,8 @@ export class Slabs {
   }
 
   /**
-   * Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row refers.
+   * Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row
+   * refers.
    *
    * @returns `undefined` if the record lacks the large value of its row.
    */

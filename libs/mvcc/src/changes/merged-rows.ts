@@ -22,7 +22,10 @@ export interface MergedScan {
   readonly cost: BatchCost;
 }
 
-/** An iterator that merges a column's stored rows with a batch's changes. It may miss changes that are added while it is in use. */
+/**
+ * An iterator that merges a column's stored rows with a batch's changes. It may miss changes that are added
+ * while it is in use.
+ */
 export class MergedRows implements RowIterator {
   readonly #base: RowIterator;
   readonly #changes: SortedRows<ChangedRow>;

@@ -14,21 +14,33 @@ interface Span extends RemovedSpan {
   readonly main: Revision;
 }
 
-/** The keys that a batch has removed from the store by bulk deletions. Only their binary strings are stored, because creating an object for each of some hundred thousand keys takes longer than deleting them. */
+/**
+ * The keys that a batch has removed from the store by bulk deletions. Only their binary strings are stored,
+ * because creating an object for each of some hundred thousand keys takes longer than deleting them.
+ */
 export class RemovedKeys {
   readonly #spans: Span[] = [];
   /** The keys of the deletion that is in progress. */
   #names: string[] = [];
   #liveBytes: number[] = [];
-  /** The deleted keys that a later command of the batch has touched. Each of them was materialized: it now has a `LatestEntry`. */
+  /**
+   * The deleted keys that a later command of the batch has touched. Each of them was materialized: it now has
+   * a `LatestEntry`.
+   */
   readonly #materialized = new Set<string>();
-  /** The revision that deleted each key. Filled only when a key between the bounds is looked up. After most large deletions none is. */
+  /**
+   * The revision that deleted each key. Filled only when a key between the bounds is looked up. After most
+   * large deletions none is.
+   */
   readonly #deleteRevisions = new Map<string, Revision>();
   #indexedSpanCount = 0;
   /** The lowest and the highest key of the finished deletions. */
   #bounds: { readonly lowest: Uint8Array; readonly highest: Uint8Array } | undefined;
 
-  /** Adds a key to the deletion that is in progress. Keys must come in order, and `finish` must follow the last one. */
+  /**
+   * Adds a key to the deletion that is in progress. Keys must come in order, and `finish` must follow the
+   * last one.
+   */
   add(name: string, liveBytes: number): void {
     this.#names.push(name);
     this.#liveBytes.push(liveBytes);

@@ -15,7 +15,10 @@ export interface ChangedLatestRow extends ChangedRow {
   readonly largeValue: Uint8Array | undefined;
 }
 
-/** Returns how a change affects the number of keys: 1 if it creates the key, -1 if it deletes it, and otherwise 0. */
+/**
+ * Returns how a change affects the number of keys: 1 if it creates the key, -1 if it deletes it, and
+ * otherwise 0.
+ */
 export function keyCountDelta({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   if ((row !== undefined) === stored) return 0;
   return stored ? -1 : 1;
@@ -38,7 +41,10 @@ interface Page<T> {
   readonly links: Link<T>[];
 }
 
-/** The changed rows of one column. They are sorted lazily: each row is inserted into the order once, when a scan first needs it. */
+/**
+ * The changed rows of one column. They are sorted lazily: each row is inserted into the order once, when a
+ * scan first needs it.
+ */
 export class SortedRows<T extends ChangedRow> {
   readonly #rows: T[] = [];
   #sortedCount = 0;
@@ -96,7 +102,9 @@ export class SortedRows<T extends ChangedRow> {
   }
 }
 
-/** Index of the first row at or after `key`. The rows must be in key order; the search starts at index `low`. */
+/**
+ * Index of the first row at or after `key`. The rows must be in key order; the search starts at index `low`.
+ */
 export function indexOfKey(rows: readonly { readonly key: Uint8Array }[], key: Uint8Array, low = 0): number {
   let from = low;
   let to = rows.length;

@@ -12,7 +12,10 @@ export interface KeyTotals {
 export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The number of keys that the segment had when it was read. It is above the usual size if its keys are too long to be boundaries. */
+  /**
+   * The number of keys that the segment had when it was read. It is above the usual size if its keys are too
+   * long to be boundaries.
+   */
   readonly readCount?: number;
 }
 
@@ -31,7 +34,10 @@ const SEGMENT_OVERHEAD_BYTES = 300;
 /** The upper limit for the usual size of a segment. Larger segments would save no reads. */
 const SEGMENT_KEYS_MAX = 1 << 30;
 
-/** A sorted list of key ranges (segments) whose key counts are known. Segments never overlap. If they need too much memory, neighbours are merged. */
+/**
+ * A sorted list of key ranges (segments) whose key counts are known. Segments never overlap. If they need too
+ * much memory, neighbours are merged.
+ */
 export class CountedSegments {
   readonly #bytesMax: number;
   readonly #segmentKeysMin: number;
@@ -102,7 +108,10 @@ export class CountedSegments {
     }
   }
 
-  /** Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
+  /**
+   * Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments
+   * cover exactly this range.
+   */
   tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
@@ -170,7 +179,10 @@ export class CountedSegments {
     return { from, to: undefined, segment: undefined };
   }
 
-  /** Enforces the memory limit. If it is exceeded, neighbours are merged until half of the memory is free, so that this happens rarely. */
+  /**
+   * Enforces the memory limit. If it is exceeded, neighbours are merged until half of the memory is free, so
+   * that this happens rarely.
+   */
   enforceMemoryLimit(): void {
     if (this.#bytes <= this.#bytesMax) return;
     for (;;) {

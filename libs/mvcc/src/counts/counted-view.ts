@@ -18,17 +18,25 @@ import type {
 } from "../model/view";
 
 export interface CountedViewOptions {
-  /** Memory for the counts of `latest`. Default 4 MiB, which is enough to count ranges of ten million keys within milliseconds. */
+  /**
+   * Memory for the counts of `latest`. Default 4 MiB, which is enough to count ranges of ten million keys
+   * within milliseconds.
+   */
   readonly bytesMax?: number;
   /** See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
-  /** Is called for each key that is counted or created, and so for every key once all are counted. The key is valid only during the call, and may be passed more than once. */
+  /**
+   * Is called for each key that is counted or created, and so for every key once all are counted. The key is
+   * valid only during the call, and may be passed more than once.
+   */
   readonly onKey?: ((key: Uint8Array) => void) | undefined;
 }
 
 /** The additional memory for the counts at past revisions, as a fraction of `bytesMax`. */
 const PAST_COUNTS_FRACTION = 1 / 2;
-/** How many keys the first page of a paginated list reads at most, to compute the count for the later pages. */
+/**
+ * How many keys the first page of a paginated list reads at most, to compute the count for the later pages.
+ */
 const FIRST_PAGE_READS_MAX = 4096;
 
 /** A view that counts keys at the current and at past revisions without reading all of them each time. */
@@ -65,8 +73,8 @@ export class CountedView implements ReadView {
   }
 
   scan(column: MvccColumn, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator {
-    // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step over each deleted key there, for
-    // as long as it keeps the tombstones.
+    // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step
+    // over each deleted key there, for as long as it keeps the tombstones.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
     return this.view.scan(
       column,

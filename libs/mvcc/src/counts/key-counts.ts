@@ -1,22 +1,25 @@
 /**
  * Counts the keys of a range without reading all of them each time.
  *
- * The response to a range has the number of all its keys, even if a limit lets it return only a few. A client that lists a million keys in
- * pages of 500 gets such a count with each page. etcd counts in its index, which holds every key in memory. Here the keys are on disk, and
- * scanning the rest of the range for each page would take time in the square of the range's size.
+ * The response to a range has the number of all its keys, even if a limit lets it return only a few. A client
+ * that lists a million keys in pages of 500 gets such a count with each page. etcd counts in its index, which
+ * holds every key in memory. Here the keys are on disk, and scanning the rest of the range for each page
+ * would take time in the square of the range's size.
  *
- * So the key space is divided at some keys, the *boundaries*, into *segments* of about 512 keys. The number of keys and bytes in each segment
- * is remembered, and each write updates its segment. A count adds up whole segments, and reads keys only near its two ends:
+ * So the key space is divided at some keys, the *boundaries*, into *segments* of about 512 keys. The number
+ * of keys and bytes in each segment is remembered, and each write updates its segment. A count adds up whole
+ * segments, and reads keys only near its two ends:
  *
  *    bounds    a         f         m         t
  *    keys      |   512   |   530   |   498   |
  *
- * To count from "c" to "t", the keys from "c" to "f" are read, and 530 and 498 are added. "c" then becomes a boundary, so the same count
- * needs no read the next time. A short range is simply read, and gets boundaries only if it is counted often.
+ * To count from "c" to "t", the keys from "c" to "f" are read, and 530 and 498 are added. "c" then becomes a
+ * boundary, so the same count needs no read the next time. A short range is simply read, and gets boundaries
+ * only if it is counted often.
  *
- * The counts are only in memory, because storing them would add a write to every put. So they must be rebuilt after a restart. `refine`
- * does that in small steps, and also divides segments that have grown. If the segments need too much memory, neighbours are joined. Counts
- * stay exact then, but read more keys.
+ * The counts are only in memory, because storing them would add a write to every put. So they must be rebuilt
+ * after a restart. `refine` does that in small steps, and also divides segments that have grown. If the
+ * segments need too much memory, neighbours are joined. Counts stay exact then, but read more keys.
  */
 import { binaryString, binaryStringToBytes, compareBytes, EMPTY_BYTES } from "@quorate/base";
 import { CountedSegments, type KeyTotals, type KeySpaceRegion, type Segment } from "./counted-segments";
@@ -48,7 +51,10 @@ export interface KeyCountsOptions {
   readonly segmentKeys?: number;
 }
 
-/** The size of a short range, as a fraction of a segment's keys. A short range is counted by reading it, because storing its boundaries wouldn't pay off. */
+/**
+ * The size of a short range, as a fraction of a segment's keys. A short range is counted by reading it,
+ * because storing its boundaries wouldn't pay off.
+ */
 const SHORT_RANGE_FRACTION = 1 / 8;
 /** A segment is divided when it has more than this many times the usual number of keys. */
 const GROWTH_MAX = 4;
@@ -56,7 +62,10 @@ const GROWTH_MAX = 4;
 const ADDED_KEYS_MAX = 100_000;
 /** The longest key that is used as a boundary, so that many boundaries fit into memory. */
 const BOUNDARY_BYTES_MAX = 1024;
-/** A short range gets boundaries once it has been counted this often. It has few keys, but each scan of it may have to skip any number of RocksDB tombstones. */
+/**
+ * A short range gets boundaries once it has been counted this often. It has few keys, but each scan of it may
+ * have to skip any number of RocksDB tombstones.
+ */
 const SHORT_COUNTS_MAX = 8;
 /** For how many short ranges the number of count requests is tracked. */
 const SHORT_RANGES_MAX = 1024;
@@ -122,7 +131,10 @@ export class KeyCounts {
     return this.#segments.tail(from, to, keys);
   }
 
-  /** Returns the key at which a scan of the range can start: after the empty segments at its beginning, but before any existing key. */
+  /**
+   * Returns the key at which a scan of the range can start: after the empty segments at its beginning, but
+   * before any existing key.
+   */
   skipEmptySegments(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
     const gap = this.#segments.gapNear(from);
     if (gap === undefined || !isBefore(gap.from, to)) return from;
@@ -130,7 +142,10 @@ export class KeyCounts {
     return isBefore(gap.to, to) ? gap.to : to!;
   }
 
-  /** Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it would take many reads. The range must have been measured. */
+  /**
+   * Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it
+   * would take many reads. The range must have been measured.
+   */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     const skipped = this.#segments.skip(from, bytes);
     using keys = this.#openKeys(skipped.from, to);
@@ -184,7 +199,8 @@ export class KeyCounts {
   }
 
   /**
-   * Does a step of `refine` in the segment around `boundary`, if that segment has grown large. Setting a boundary reads the rest of its segment at once, which could otherwise be any number of keys.
+   * Does a step of `refine` in the segment around `boundary`, if that segment has grown large. Setting a
+   * boundary reads the rest of its segment at once, which could otherwise be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
@@ -267,7 +283,10 @@ export class KeyCounts {
     return segment.count - lowerPart.count;
   }
 
-  /** Reads keys and divides them into segments of `segmentKeys` keys. Stops at the first boundary after `readMax` keys. */
+  /**
+   * Reads keys and divides them into segments of `segmentKeys` keys. Stops at the first boundary after
+   * `readMax` keys.
+   */
   #readSegments(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
     using keys = this.#openKeys(from, to);
     const segments: Segment[] = [];

@@ -1,9 +1,14 @@
 /**
  * Counts keys at past revisions, for clients that read a list page by page.
  *
- * Each page has the number of all keys from its start to the end of the list, at the revision of the first page. Reading them all for each page would take quadratic time. So the count is carried from page to page: the end of each page gets a *checkpoint* with its *rank*, which is the number of the list's keys before it. The count from a checkpoint on is the rank of the list's end minus the checkpoint's rank.
+ * Each page has the number of all keys from its start to the end of the list, at the revision of the first
+ * page. Reading them all for each page would take quadratic time. So the count is carried from page to page:
+ * the end of each page gets a *checkpoint* with its *rank*, which is the number of the list's keys before it.
+ * The count from a checkpoint on is the rank of the list's end minus the checkpoint's rank.
  *
- * A client may send its pages to several members. A member then reads the keys from its last checkpoint to the new page, so it still reads each key only once. A list needs only its newest checkpoints, so thousands of lists can be read at once.
+ * A client may send its pages to several members. A member then reads the keys from its last checkpoint to
+ * the new page, so it still reads each key only once. A list needs only its newest checkpoints, so thousands
+ * of lists can be read at once.
  */
 import { binaryString, compareBytes, Deque, equalBytes, successorOf } from "@quorate/base";
 import { indexOfKey } from "../changes/sorted-rows";
@@ -56,8 +61,10 @@ export class PastCounts {
   /**
    * Counts the keys of a range at a past revision.
    *
-   * @param readMax The count stops after it has read this many keys, or twice as many if it begins far from a checkpoint. At least 1.
-   * @returns The count. Its `next` equals `from` if reading hasn't reached `from` yet, and the next call then continues.
+   * @param readMax The count stops after it has read this many keys, or twice as many if it begins far from a
+   *   checkpoint. At least 1.
+   * @returns The count. Its `next` equals `from` if reading hasn't reached `from` yet, and the next call then
+   *   continues.
    */
   count(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
     if (!isBefore(from, to)) return { count: 0, read: 0, next: undefined };
@@ -108,7 +115,10 @@ export class PastCounts {
     return this.#addCheckpoint(list, from, 0);
   }
 
-  /** Counts the keys from a checkpoint to `to`. If there are more than `readMax`, it sets a checkpoint where it stops. */
+  /**
+   * Counts the keys from a checkpoint to `to`. If there are more than `readMax`, it sets a checkpoint where
+   * it stops.
+   */
   #countFromCheckpoint(
     revision: Revision,
     { list, key, rank }: Checkpoint,

@@ -25,15 +25,19 @@ const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
 /** A page ends early if its names are this long together. */
 const PAGE_BYTES_MAX = 128 * 1024;
-/** How many keys are sampled, at equal distances in bytes. A part that is larger than this distance contains a sample, so no large part is missed. */
+/**
+ * How many keys are sampled, at equal distances in bytes. A part that is larger than this distance contains a
+ * sample, so no large part is missed.
+ */
 const SAMPLES = 32;
 const STEP_ROWS = 250;
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_ROWS = 10;
 
 /**
- * Divides a prefix at the next slash, and measures its parts. Once the view has counted its keys, the work doesn't depend
- * on their number. A prefix may have millions of parts, so they come in pages. The first page also has all large parts.
+ * Divides a prefix at the next slash, and measures its parts. Once the view has counted its keys, the work
+ * doesn't depend on their number. A prefix may have millions of parts, so they come in pages. The first page
+ * also has all large parts.
  *
  * @param from Where the page begins. Empty: the first page.
  */

@@ -6,8 +6,8 @@ import type { Revision } from "../model/types";
 import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
 
 /**
- * The progress of physical compaction on this member. Members delete at their own pace. Reads can't tell, because all deleted rows
- * are below the compact revision.
+ * The progress of physical compaction on this member. Members delete at their own pace. Reads can't tell,
+ * because all deleted rows are below the compact revision.
  */
 export interface CompactionProgress {
   /** All versions superseded at or before this revision are deleted; -1 at first. */
@@ -28,7 +28,10 @@ export const NO_COMPACTION: CompactionProgress = {
 };
 
 export interface CompactionStep {
-  /** Where the next step continues. It must be stored in the same batch. `done` equals the compact revision at the end. */
+  /**
+   * Where the next step continues. It must be stored in the same batch. `done` equals the compact revision at
+   * the end.
+   */
   readonly progress: CompactionProgress;
   /** Bytes of the deleted rows, keys and values. */
   readonly freedBytes: number;
@@ -43,22 +46,26 @@ export interface CompactionLimits {
 
 /** Bytes of rows that count as one unit of work for reading and decoding. */
 const BYTES_PER_WORK = 4096;
-/** The budget from which a step lets its scan read far ahead. A smaller step would leave most of that data unused. */
+/**
+ * The budget from which a step lets its scan read far ahead. A smaller step would leave most of that data
+ * unused.
+ */
 const READ_AHEAD_BUDGET = 1000;
 const SMALL_STEP_SCAN: ScanOptions = { aheadBytesMax: 16 * 1024 };
 
 /**
- * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before it, and event rows that
- * end before it. Events exactly at it stay, also deletes, because a watch may start there. An event row with a large value stays
- * until its version is deleted.
+ * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before
+ * it, and event rows that end before it. Events exactly at it stay, also deletes, because a watch may start
+ * there. An event row with a large value stays until its version is deleted.
  *
- * Stops after about `budget` units of work. Each event read, each further row deleted and every 4 KiB read count as one unit, so a
- * step takes about the same time in every store. A row is always read completely.
+ * Stops after about `budget` units of work. Each event read, each further row deleted and every 4 KiB read
+ * count as one unit, so a step takes about the same time in every store. A row is always read completely.
  *
- * Each superseded version has an event that records its revision and size. So only events are read, and the short rows of versions whose
- * events don't tell where the value is. The size of the database doesn't matter. Reading starts where the last step ended. Before that there are only rows that stay
- * for their values, and RocksDB's tombstones, which a scan would have to skip one by one. Rows may be deleted twice, so a crash at any
- * point does no harm.
+ * Each superseded version has an event that records its revision and size. So only events are read, and the
+ * short rows of versions whose events don't tell where the value is. The size of the database doesn't matter.
+ * Reading starts where the last step ended. Before that there are only rows that stay for their values, and
+ * RocksDB's tombstones, which a scan would have to skip one by one. Rows may be deleted twice, so a crash at
+ * any point does no harm.
  */
 export function compactEvents(
   view: ReadView,
@@ -98,8 +105,8 @@ export function compactEvents(
         const version = versions.take(events, index, readSupersededValueLocation(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // Rows that the event names without a lookup are covered by its own unit of work. If they counted extra, the compaction of small
-        // values would fall behind their writes.
+        // Rows that the event names without a lookup are covered by its own unit of work. If they counted
+        // extra, the compaction of small values would fall behind their writes.
         if (version.readBytes > 0) work += version.rows.length - 1 + workToRead(version.readBytes);
       }
       eventsToSkip = 0;

@@ -1,7 +1,11 @@
 /**
- * HashKV covers versions in key order, but their large values are stored by revision. Looking each one up when the hash reaches it is a random read, which takes several times as long as the rest of the hash, and far longer on a cold disk.
+ * HashKV covers versions in key order, but their large values are stored by revision. Looking each one up
+ * when the hash reaches it is a random read, which takes several times as long as the rest of the hash, and
+ * far longer on a cold disk.
  *
- * The CRCs of two chunks can be combined without their bytes. So the stream is cut into chunks after each large value, and reading the value is deferred. Many values are then read in storage order, and the chunks are combined in stream order.
+ * The CRCs of two chunks can be combined without their bytes. So the stream is cut into chunks after each
+ * large value, and reading the value is deferred. Many values are then read in storage order, and the chunks
+ * are combined in stream order.
  */
 import { crc32c, EMPTY_BYTES, equalBytes, Heap, invariant, joinCrc32c } from "@quorate/base";
 import type { Revision } from "../model/types";
@@ -23,7 +27,10 @@ interface Chunk {
 /** How many chunks may be pending. They take about 6 MiB. */
 const CHUNKS_MAX = 65_536;
 
-/** Computes the CRC-32C of a stream whose large values are in rows of `event`, and are read later. It doesn't see later writes. It must be disposed. */
+/**
+ * Computes the CRC-32C of a stream whose large values are in rows of `event`, and are read later. It doesn't
+ * see later writes. It must be disposed.
+ */
 export class DeferredValuesCrc implements Disposable {
   readonly #events: RowIterator;
   /** The CRC of the stream up to the first chunk that isn't combined yet. */
@@ -42,7 +49,9 @@ export class DeferredValuesCrc implements Disposable {
     this.#events = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
   }
 
-  /** True if no more values may be deferred. `catchUp` must then be called until `hasPendingChunks` is false. */
+  /**
+   * True if no more values may be deferred. `catchUp` must then be called until `hasPendingChunks` is false.
+   */
   get isFull(): boolean {
     return this.#chunks.length >= this.chunksMax;
   }

@@ -8,9 +8,12 @@ import type { ReadView } from "../model/view";
 /**
  * Yields every retained event from (`from`, `fromSub`) on, ordered by (main, sub).
  *
- * The caller must check `from` against the compact revision: below it, events may be missing without an error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has ended.
+ * The caller must check `from` against the compact revision: below it, events may be missing without an
+ * error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has
+ * ended.
  *
- * @param last The last revision to read. Without it, the caller is expected to read many, so the scan reads far ahead.
+ * @param last The last revision to read. Without it, the caller is expected to read many, so the scan reads
+ *   far ahead.
  */
 export function* readEvents(
   view: ReadView,
@@ -35,8 +38,8 @@ export function* readEvents(
 }
 
 /**
- * The first row that can hold events of (`from`, `sub`) and later. A row can begin anywhere in a batch, so this may be the last row
- * that starts before them.
+ * The first row that can hold events of (`from`, `sub`) and later. A row can begin anywhere in a batch, so
+ * this may be the last row that starts before them.
  */
 export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Array {
   const exact = eventRowKey(from, sub);
@@ -55,7 +58,8 @@ export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Arr
 /**
  * The key-value right before the event's main revision: `prev_kv` of a watch. The value is a copy.
  *
- * @returns `undefined` if the key didn't exist, if the event created it, or if that version has been compacted.
+ * @returns `undefined` if the key didn't exist, if the event created it, or if that version has been
+ *   compacted.
  */
 export function previousKeyValue(
   view: ReadView,
@@ -68,7 +72,8 @@ export function previousKeyValue(
 /**
  * {@link previousKeyValue} for many events with a few lookups, in the same order.
  *
- * @param supersededRows See `WriteSession.supersededRows`. These versions need no lookup in `history`, and their values aren't copied.
+ * @param supersededRows See `WriteSession.supersededRows`. These versions need no lookup in `history`, and
+ *   their values aren't copied.
  */
 export function previousKeyValues(
   view: ReadView,
@@ -100,6 +105,7 @@ export function previousKeyValues(
 function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
   // As in etcd: a transaction that deletes a key and puts it again creates the key.
   if (supersededRevision === 0 || (kind === "put" && kv.createRevision === main)) return false;
-  // The version was last visible at main - 1. The response must not depend on whether this member has deleted the row already.
+  // The version was last visible at main - 1. The response must not depend on whether this member has deleted
+  // the row already.
   return main - 1 >= compactRevision;
 }

@@ -15,7 +15,10 @@ const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */
 const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
 
-/** The size at which members begin a new event row. Readers always decode whole rows, so these must not become too large. */
+/**
+ * The size at which members begin a new event row. Readers always decode whole rows, so these must not become
+ * too large.
+ */
 export const EVENT_ROW_BYTES = 64 * 1024;
 
 interface RowStart {
@@ -36,7 +39,10 @@ export interface EventRecorderOptions {
 export interface ValueChange {
   /** The new version refers to the value of this event. */
   readonly holdsValue: boolean;
-  /** The sub revision of an earlier event of the same main revision, if no version refers to its value any more. */
+  /**
+   * The sub revision of an earlier event of the same main revision, if no version refers to its value any
+   * more.
+   */
   readonly droppedSub: number | undefined;
   /** The location of the superseded value, if the row with the new value is to record it. */
   readonly supersededValue: ValueLocation | undefined;
@@ -83,7 +89,10 @@ export class EventRecorder {
     this.repeatedChanges?.record(event, undefined);
   }
 
-  /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */
+  /**
+   * Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never
+   * visible.
+   */
   dropValue(main: Revision, droppedSub: number | undefined): void {
     if (droppedSub === undefined) return;
     const row = this.#rows.findLast((candidate) => candidate.main === main && candidate.sub === droppedSub);
@@ -106,14 +115,16 @@ export class EventRecorder {
   }
 
   /**
-   * Whether an event directly follows the last one. Only then may it go into the same row, because a row stores only the revision of its
-   * first event.
+   * Whether an event directly follows the last one. Only then may it go into the same row, because a row
+   * stores only the revision of its first event.
    */
   #isNext(main: Revision, sub: number): boolean {
     return main === this.#main ? sub === this.#sub + 1 : main === this.#main + 1 && sub === 0;
   }
 
-  /** The encoded events from position `from` on. The bytes don't depend on how events are divided into rows. */
+  /**
+   * The encoded events from position `from` on. The bytes don't depend on how events are divided into rows.
+   */
   encoded(from: number): Uint8Array {
     return this.#writer.view(EVENT_ROW_HEADER_BYTES_MAX + from, this.#writer.length);
   }
@@ -130,7 +141,8 @@ export class EventRecorder {
       const { offset, main, sub, holdsValue, supersededValue } = rows[index]!;
       const key = eventRowKey(main, sub, this.#keys);
       const link = holdsValue ? supersededValue : undefined;
-      // The header overwrites the end of the previous row, which the batch has already copied. This saves a copy of each value.
+      // The header overwrites the end of the previous row, which the batch has already copied. This saves a
+      // copy of each value.
       const value = this.#writer.view(
         offset - eventRowHeaderBytes(link),
         rows[index + 1]?.offset ?? this.#writer.length,

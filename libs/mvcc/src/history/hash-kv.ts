@@ -13,7 +13,10 @@ import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { ReadView, Row, RowIterator } from "../model/view";
 import { hasSeparateValue } from "../migrations/separate-values";
 
-/** A hash over many rows that is computed in steps, so that other work on the thread doesn't wait long. Must be closed. */
+/**
+ * A hash over many rows that is computed in steps, so that other work on the thread doesn't wait long. Must
+ * be closed.
+ */
 export interface IncrementalHash extends Disposable {
   /**
    * Continues for about the time that `work` rows of ordinary size take.
@@ -40,15 +43,15 @@ function workToRead(bytes: number): number {
 }
 
 /**
- * The hash of etcd's HashKV over the store up to main revision `upTo`: CRC-32C over the name of etcd's bucket, then over the
- * revision and the stored key-value of each change. First come the versions that were readable at the compact revision, in key
- * order, then every later change, by revision.
+ * The hash of etcd's HashKV over the store up to main revision `upTo`: CRC-32C over the name of etcd's
+ * bucket, then over the revision and the stored key-value of each change. First come the versions that were
+ * readable at the compact revision, in key order, then every later change, by revision.
  *
- * The hash is equal on all members for equal revisions and compact revisions. It doesn't depend on a member's physical compaction,
- * on how batches were divided, or on later writes.
+ * The hash is equal on all members for equal revisions and compact revisions. It doesn't depend on a member's
+ * physical compaction, on how batches were divided, or on later writes.
  *
- * Until the first compaction it equals etcd's hash. Afterwards it can't: etcd hashes the first part by revision and with sub
- * revisions, which rows here don't hold.
+ * Until the first compaction it equals etcd's hash. Afterwards it can't: etcd hashes the first part by
+ * revision and with sub revisions, which rows here don't hold.
  *
  * All iterators are opened in the constructor, so later writes don't show.
  */

@@ -1,9 +1,14 @@
 /**
  * Reads the past events of a few keys without the values of all others.
  *
- * The column `event` is ordered by revision, so a watcher of one namespace would read the whole history of the store. But `latest` and `history` are ordered by key, and have the same information: each version is a put, and a version that no other one follows ends with a delete. So the events of a range with few rows are reconstructed from its versions, and only their own values are read.
+ * The column `event` is ordered by revision, so a watcher of one namespace would read the whole history of
+ * the store. But `latest` and `history` are ordered by key, and have the same information: each version is a
+ * put, and a version that no other one follows ends with a delete. So the events of a range with few rows are
+ * reconstructed from its versions, and only their own values are read.
  *
- * That reads all rows of the range, however few events the caller takes. So the events are scanned first, and the versions are tried only when the scan has met mostly other keys. An index of the events by key would need neither, but would add a write to every put.
+ * That reads all rows of the range, however few events the caller takes. So the events are scanned first, and
+ * the versions are tried only when the scan has met mostly other keys. An index of the events by key would
+ * need neither, but would add a write to every put.
  */
 import { binaryString, successorOf } from "@quorate/base";
 import { KeyIntervals, NO_END } from "../model/key-intervals";
@@ -34,7 +39,10 @@ export interface EventStore {
 }
 
 export interface RangeEventsLimits {
-  /** The versions are tried once the scan has met this many events of other keys, and several for each event of the ranges. */
+  /**
+   * The versions are tried once the scan has met this many events of other keys, and several for each event
+   * of the ranges.
+   */
   readonly skippedEventsMin: number;
   /** The most rows that are read for the versions. If the ranges have more, the event scan continues. */
   readonly rowsMax: number;
@@ -45,23 +53,32 @@ const LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 };
 const SKIPPED_PER_MATCH = 4;
 /** Opening the two scans of a range takes as long as reading this many rows. */
 const ROWS_PER_RANGE = 32;
-/** The cost, in rows, of scanning the events of one revision, which may decode a large row for a few events. */
+/**
+ * The cost, in rows, of scanning the events of one revision, which may decode a large row for a few events.
+ */
 const ROWS_PER_REVISION = 200;
-/** How many older versions are read before a seek skips the others. Seeks are rare, because each drops up to as many rows that the engine has read ahead, and those rows aren't counted. */
+/**
+ * How many older versions are read before a seek skips the others. Seeks are rare, because each drops up to
+ * as many rows that the engine has read ahead, and those rows aren't counted.
+ */
 const OLDER_ROWS_BEFORE_SEEK = 512;
 /** The bytes that count as one more row against the limit. */
 const ROW_BYTES = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
-/** An event that was read. Events of other keys are yielded too, because the caller must count the work for them. */
+/**
+ * An event that was read. Events of other keys are yielded too, because the caller must count the work for
+ * them.
+ */
 export interface ScannedEvent {
   readonly event: Event;
   readonly isInRanges: boolean;
 }
 
 /**
- * Like {@link readEvents}, but may leave out the events outside `ranges`. An event that is the only matching one of its revision may have 0 in place of its sub revision.
+ * Like {@link readEvents}, but may leave out the events outside `ranges`. An event that is the only matching
+ * one of its revision may have 0 in place of its sub revision.
  *
  * @param ranges The ranges must not overlap. `undefined` means all keys.
  * @param onWork Is called with the work that yields no event, counted in rows.
@@ -102,7 +119,8 @@ export function* readRangeEvents(
   let pendingBytes = 0;
   for (const [main, changes] of Map.groupBy(reconstructed.changes, (change) => change.main)) {
     const fromSub = main === reconstructed.at.main ? reconstructed.at.sub : 0;
-    // Sub revisions are stored only in the rows that refer to a large value. Without them, the order of several changes is unknown.
+    // Sub revisions are stored only in the rows that refer to a large value. Without them, the order of
+    // several changes is unknown.
     const isOrdered =
       changes.every(({ sub }) => sub !== undefined) || (changes.length === 1 && fromSub === 0);
     for (const change of isOrdered ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
@@ -137,7 +155,10 @@ interface Change {
 /** Finds the changes from a revision on in `latest` and `history`. */
 class RangeChanges {
   readonly #changes: Change[] = [];
-  /** The oldest put of each key that was found so far. The versions of a key are read from the newest to the oldest. */
+  /**
+   * The oldest put of each key that was found so far. The versions of a key are read from the newest to the
+   * oldest.
+   */
   readonly #oldestPuts = new Map<string, Change>();
   #rowsLeft: number;
 

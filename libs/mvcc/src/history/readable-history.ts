@@ -34,7 +34,10 @@ export function retainedLatestVersion(
     : undefined;
 }
 
-/** Selects the versions in `history` that were readable at the compact revision. Rows must come in order, because an end row belongs to the version before it. */
+/**
+ * Selects the versions in `history` that were readable at the compact revision. Rows must come in order,
+ * because an end row belongs to the version before it.
+ */
 export class RetainedHistoryFilter {
   /** A version whose end row may be the next row. */
   #pending: StoredVersion | undefined;
@@ -42,7 +45,8 @@ export class RetainedHistoryFilter {
   /**
    * Adds the next row.
    *
-   * @returns The versions that are now known to be readable: that of this row, that of the previous row, or both.
+   * @returns The versions that are now known to be readable: that of this row, that of the previous row, or
+   *   both.
    */
   add(rowKey: Uint8Array, row: Uint8Array, compactRevision: Revision): readonly StoredVersion[] {
     if (isEndRowKey(rowKey)) {
@@ -70,8 +74,8 @@ export class RetainedHistoryFilter {
 }
 
 /**
- * The put in an event row that holds the large value of a version at or before the compact revision. That version may be unreadable
- * by now: only `latest` and `history` tell.
+ * The put in an event row that holds the large value of a version at or before the compact revision. That
+ * version may be unreadable by now: only `latest` and `history` tell.
  */
 export function retainedLargeValue(
   rowKey: Uint8Array,

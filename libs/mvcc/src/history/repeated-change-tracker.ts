@@ -1,16 +1,22 @@
 import type { Event, Revision } from "../model/types";
 
 /**
- * Tracks from which revision on no revision changes a key twice. Such revisions are *repeat-free*. Only their events can be reconstructed from the rows of `latest` and `history`, because a version that ends in the revision in which it began has no row. Nested transactions can create such versions.
+ * Tracks from which revision on no revision changes a key twice. Such revisions are *repeat-free*. Only their
+ * events can be reconstructed from the rows of `latest` and `history`, because a version that ends in the
+ * revision in which it began has no row. Nested transactions can create such versions.
  *
- * This information is not stored. So revisions from before the process started count as repeat-free only after their events were read once.
+ * This information is not stored. So revisions from before the process started count as repeat-free only
+ * after their events were read once.
  */
 export class RepeatedChangeTracker {
   /** The revision after the last recorded one that changed a key twice. */
   #afterLastRepeat = 0;
   /** The revisions from here on were recorded, or were read and found to be repeat-free. */
   #verifiedFrom: number;
-  /** The earlier events that were read without a gap: the revision from which all of them were repeat-free, and the position of the last one. */
+  /**
+   * The earlier events that were read without a gap: the revision from which all of them were repeat-free,
+   * and the position of the last one.
+   */
   #scannedRun = { from: Infinity, main: 0, sub: 0 };
 
   /** @param revision The store's current revision. All later events must be passed to {@link record}. */
@@ -32,7 +38,10 @@ export class RepeatedChangeTracker {
     if (!isFirstChange(event, kv)) this.#afterLastRepeat = event.main + 1;
   }
 
-  /** Yields `events` unchanged, and checks them for repeated changes. They must be all events from (`from`, `fromSub`) on. */
+  /**
+   * Yields `events` unchanged, and checks them for repeated changes. They must be all events from (`from`,
+   * `fromSub`) on.
+   */
   *examine(
     events: Iterable<Event, void>,
     from: Revision,
@@ -58,7 +67,11 @@ export class RepeatedChangeTracker {
   }
 }
 
-/** True if the event proves that it is the first change of its key in its revision. An event of an old format may lack that proof. If a key is created, deleted and created again, only the delete reveals the repetition. */
+/**
+ * True if the event proves that it is the first change of its key in its revision. An event of an old format
+ * may lack that proof. If a key is created, deleted and created again, only the delete reveals the
+ * repetition.
+ */
 function isFirstChange(event: Omit<Event, "kind" | "kv">, put: Event["kv"] | undefined): boolean {
   return event.supersededRevision === 0 ? put?.version === 1 : event.historyBytes !== 0;
 }

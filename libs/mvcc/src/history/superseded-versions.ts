@@ -12,7 +12,9 @@ import type { Event, ValueLocation } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
-/** The limits of one lookup: its rows, and their bytes according to the events. A row may contain its value. */
+/**
+ * The limits of one lookup: its rows, and their bytes according to the events. A row may contain its value.
+ */
 const LOOKUPS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
@@ -28,8 +30,9 @@ export interface SupersededRows {
 const NO_ROWS: SupersededRows = { rows: [], bytes: 0, readBytes: 0 };
 
 /**
- * Finds the rows of the versions that events superseded, for compaction. For most events, the keys and sizes of these rows follow from the
- * event itself. For the others the row in `history` must be read, and many such rows are read with one call.
+ * Finds the rows of the versions that events superseded, for compaction. For most events, the keys and sizes
+ * of these rows follow from the event itself. For the others the row in `history` must be read, and many such
+ * rows are read with one call.
  */
 export class SupersededVersions {
   /** Versions that have been looked up, by key in `history`. */
@@ -44,7 +47,8 @@ export class SupersededVersions {
   ) {}
 
   /**
-   * Returns the rows of the version that `events[index]` superseded. Each version's rows are returned only once.
+   * Returns the rows of the version that `events[index]` superseded. Each version's rows are returned only
+   * once.
    *
    * @param events The events of one row. The versions of later events are looked up in advance.
    * @param value The location of the superseded value, if the event's row records it.
@@ -63,7 +67,10 @@ export class SupersededVersions {
     return rows;
   }
 
-  /** True if the value may be large, or the event lacks the size, as the second change of a key within a revision does. */
+  /**
+   * True if the value may be large, or the event lacks the size, as the second change of a key within a
+   * revision does.
+   */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
     return historyBytes === 0 || historyBytes > historyRowBytes(kv.key, this.inlineBytesMax);

@@ -1,13 +1,15 @@
 /**
- * The rows of state format 2, which stored a value above 4 KiB *separately*: in `history` from the start, and not in `latest`.
+ * The rows of state format 2, which stored a value above 4 KiB *separately*: in `history` from the start, and
+ * not in `latest`.
  *
  *    latest     the usual header, with 80 as the first byte of its version field; then the length of the value (8 bytes)
  *    history    the usual row with the value. It never changes, so its superseding revision is 0
  *    end row    added to `history` when the version is superseded. Its key is that of the version with a zero byte at the end, and its
  *               value is the superseding revision (8 bytes)
  *
- * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion on each of these paths would take
- * as much code as reading them. So they stay until their keys change and are compacted. No new value is stored like this.
+ * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion on
+ * each of these paths would take as much code as reading them. So they stay until their keys change and are
+ * compacted. No new value is stored like this.
  */
 import { type Allocator, UNPOOLED_ALLOCATOR, readUint64, writeUint64 } from "@quorate/base";
 import type { Revision } from "../model/types";
@@ -46,7 +48,10 @@ export function endRowKey(rowKey: Uint8Array, memory = UNPOOLED_ALLOCATOR): Uint
   return key;
 }
 
-/** True if this key of `history` is that of an end row. A version's key ends with 00 01 and a revision, so its tenth byte from the end is 00. An end row's key is one byte longer, so it has 01 there. */
+/**
+ * True if this key of `history` is that of an end row. A version's key ends with 00 01 and a revision, so its
+ * tenth byte from the end is 00. An end row's key is one byte longer, so it has 01 there.
+ */
 export function isEndRowKey(rowKey: Uint8Array): boolean {
   return rowKey[rowKey.length - NUMBER_BYTES - 2] === 0x01;
 }

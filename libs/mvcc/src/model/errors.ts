@@ -1,6 +1,9 @@
 import type { Revision } from "./types";
 
-/** Why a read or a command failed. These are values and not exceptions, because they are part of the replicated outcome. */
+/**
+ * Why a read or a command failed. These are values and not exceptions, because they are part of the
+ * replicated outcome.
+ */
 export type MvccError =
   | { readonly code: "compacted"; readonly requested: Revision; readonly compacted: Revision }
   | { readonly code: "future-revision"; readonly requested: Revision; readonly current: Revision }
@@ -9,7 +12,8 @@ export type MvccError =
   | { readonly code: "lease-not-found" };
 
 /**
- * The response to a range that is not in key order would need too much memory. Only reads get this error, so it isn't replicated.
+ * The response to a range that is not in key order would need too much memory. Only reads get this error, so
+ * it isn't replicated.
  */
 export interface RangeTooLargeError {
   readonly code: "range-too-large";

@@ -7,7 +7,10 @@ interface Interval {
   readonly end: string;
 }
 
-/** A set of keys as half-open intervals of binary strings. The first lookup after a change sorts them; later ones search. */
+/**
+ * A set of keys as half-open intervals of binary strings. The first lookup after a change sorts them; later
+ * ones search.
+ */
 export class KeyIntervals {
   #intervals: Interval[] = [];
   #disjoint = true;

@@ -2,7 +2,10 @@ import type { Brand } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { UnreadValue } from "./unread-value";
 
-/** The position of a change in the history of the store. A new store is at 1, and the first write gets 2. Maximum 2^53-1. */
+/**
+ * The position of a change in the history of the store. A new store is at 1, and the first write gets 2.
+ * Maximum 2^53-1.
+ */
 export type Revision = Brand<number, "Revision">;
 
 export { NO_LEASE, type LeaseId } from "@quorate/lease";
@@ -24,11 +27,14 @@ export interface Event {
   readonly sub: number;
   /** A delete has only `key` and `modRevision`; the other fields are 0 or empty. */
   readonly kv: KeyValue;
-  /** The mod revision of the key before this main revision; 0 if the key didn't exist. `prev_kv` is found there. */
+  /**
+   * The mod revision of the key before this main revision; 0 if the key didn't exist. `prev_kv` is found
+   * there.
+   */
   readonly supersededRevision: Revision;
   /**
-   * Size of the superseded version's row of `history`, key and value: the bytes that compaction will free. 0 if this change made no
-   * such row.
+   * Size of the superseded version's row of `history`, key and value: the bytes that compaction will free. 0
+   * if this change made no such row.
    */
   readonly historyBytes: number;
 }
@@ -41,8 +47,8 @@ export interface ValueLocation {
 }
 
 /**
- * The requested keys. Without `rangeEnd`: exactly `key`. If `rangeEnd` is empty or one zero byte: all keys from `key` on. Otherwise
- * key <= k < rangeEnd, which may be empty.
+ * The requested keys. Without `rangeEnd`: exactly `key`. If `rangeEnd` is empty or one zero byte: all keys
+ * from `key` on. Otherwise key <= k < rangeEnd, which may be empty.
  */
 export interface KeyRange {
   readonly key: Uint8Array;
@@ -83,7 +89,10 @@ export interface DeleteRangeRequest extends KeyRange {
   readonly prevKv: boolean;
 }
 
-/** The compared field and the given value. If the request sets another field of the union, the value is 0 or empty. */
+/**
+ * The compared field and the given value. If the request sets another field of the union, the value is 0 or
+ * empty.
+ */
 export type CompareTarget =
   | { readonly kind: "version" | "create" | "mod"; readonly operand: number }
   | { readonly kind: "lease"; readonly operand: LeaseId }
@@ -113,18 +122,29 @@ export interface StoredVersion extends Omit<KeyValue, "value"> {
   readonly value: Uint8Array | UnreadValue;
 }
 
-/** Key-values of a response that are too large for memory. They are read from the history while the response is sent. */
+/**
+ * Key-values of a response that are too large for memory. They are read from the history while the response
+ * is sent.
+ */
 export interface UnreadRange {
   /** Its revision is above 0. */
   readonly request: RangeRequest;
-  /** The keys that earlier operations of the same transaction have put or deleted. These keys are read at the next revision. */
+  /**
+   * The keys that earlier operations of the same transaction have put or deleted. These keys are read at the
+   * next revision.
+   */
   readonly changed: readonly KeyRange[];
-  /** The versions of the changed keys that exist at this operation. It is set only if the transaction changes a key twice, because then no revision has these versions. */
+  /**
+   * The versions of the changed keys that exist at this operation. It is set only if the transaction changes
+   * a key twice, because then no revision has these versions.
+   */
   readonly interim?: readonly StoredVersion[];
 }
 
 interface PartlyRead {
-  /** If this is set, the response lacks its key-values. The response to a range also lacks `more` and `count`. */
+  /**
+   * If this is set, the response lacks its key-values. The response to a range also lacks `more` and `count`.
+   */
   readonly unread?: UnreadRange;
 }
 

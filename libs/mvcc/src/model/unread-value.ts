@@ -1,4 +1,7 @@
-/** A reference to a large value that has not been read yet. The value is the last `length` bytes of a row in another column. */
+/**
+ * A reference to a large value that has not been read yet. The value is the last `length` bytes of a row in
+ * another column.
+ */
 export abstract class UnreadValue {
   abstract readonly column: "history" | "event";
   abstract readonly rowKey: Uint8Array;

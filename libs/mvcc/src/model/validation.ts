@@ -24,16 +24,19 @@ export type RequestError = {
 };
 
 /**
- * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and whole keys in its indexes, so
- * longer ones would take a member above its memory limit.
+ * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and
+ * whole keys in its indexes, so longer ones would take a member above its memory limit.
  *
- * Only gateways check it. A log may have longer keys from earlier builds, and all members must apply those alike. Reads, conditions and
- * deletions take keys of any length, so that such keys stay usable.
+ * Only gateways check it. A log may have longer keys from earlier builds, and all members must apply those
+ * alike. Reads, conditions and deletions take keys of any length, so that such keys stay usable.
  */
 export const KEY_BYTES_MAX = 8192;
 
 export interface TxnLimits {
-  /** Maximum number of compares, and of operations in each branch. A nested transaction gets what its parent leaves. */
+  /**
+   * Maximum number of compares, and of operations in each branch. A nested transaction gets what its parent
+   * leaves.
+   */
   readonly txnOpsMax: number;
 }
 
@@ -54,7 +57,10 @@ export function validateDeleteRange(request: DeleteRangeRequest): RequestError |
   return request.key.length === 0 ? { code: "key-not-provided" } : undefined;
 }
 
-/** Checks both branches with all nested transactions: first each operation, then whether keys are changed twice. */
+/**
+ * Checks both branches with all nested transactions: first each operation, then whether keys are changed
+ * twice.
+ */
 export function validateTxn(txn: TxnRequest, limits: TxnLimits): RequestError | undefined {
   const error = validateOperations(txn, limits.txnOpsMax);
   if (error !== undefined) return error;
@@ -98,10 +104,12 @@ interface Changes {
 }
 
 /**
- * Collects the keys that a list of operations can put and delete. `undefined` if a key could be put twice, or both put and deleted.
+ * Collects the keys that a list of operations can put and delete. `undefined` if a key could be put twice, or
+ * both put and deleted.
  *
- * The order of the checks is etcd's, with its one gap: the deletes of a nested transaction are checked against later nested
- * transactions and the list's own puts, but not against the puts of earlier nested transactions.
+ * The order of the checks is etcd's, with its one gap: the deletes of a nested transaction are checked
+ * against later nested transactions and the list's own puts, but not against the puts of earlier nested
+ * transactions.
  */
 function collectChanges(ops: readonly RequestOp[]): Changes | undefined {
   const puts = new Set<string>();
@@ -114,8 +122,8 @@ function collectChanges(ops: readonly RequestOp[]): Changes | undefined {
 }
 
 /**
- * False if a branch conflicts with itself or with the keys collected so far. The two branches may change the same keys, since only
- * one runs.
+ * False if a branch conflicts with itself or with the keys collected so far. The two branches may change the
+ * same keys, since only one runs.
  */
 function addNested(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
   const success = collectChanges(txn.success);
@@ -135,8 +143,8 @@ function addPut(puts: Set<string>, deletes: KeyIntervals, key: string): boolean 
 }
 
 /**
- * As in etcd, the end is taken literally here. One zero byte, which later means "no upper end", makes an empty interval. So such a
- * delete may be combined with a put in its range; they run in order.
+ * As in etcd, the end is taken literally here. One zero byte, which later means "no upper end", makes an
+ * empty interval. So such a delete may be combined with a put in its range; they run in order.
  */
 function addDelete(deletes: KeyIntervals, { key, rangeEnd }: DeleteRangeRequest): void {
   if (rangeEnd === undefined || rangeEnd.length === 0) deletes.addPoint(binaryString(key));

@@ -4,14 +4,23 @@ import type { UnreadValue } from "./unread-value";
 /** The columns of MVCC. The README of this library describes them. */
 export type MvccColumn = "latest" | "history" | "event";
 
-/** The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot. Returned bytes may be views into the engine's memory, which are valid until the next call. Where a method says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`. */
+/**
+ * The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot.
+ * Returned bytes may be views into the engine's memory, which are valid until the next call. Where a method
+ * says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`.
+ */
 export interface ReadView<Column extends string = MvccColumn> {
-  /** True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy. */
+  /**
+   * True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy.
+   */
   readonly hasLastingValues?: boolean | undefined;
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
   /** One result per key, in order; `undefined` for missing keys. */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
-  /** Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with `reverse`. */
+  /**
+   * Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with
+   * `reverse`.
+   */
   scan(column: Column, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator;
   /**
    * Reads many rows, with their keys as binary strings, faster than a scan.
@@ -19,9 +28,16 @@ export interface ReadView<Column extends string = MvccColumn> {
    * @returns `undefined` if the view can't read these rows. The caller must then scan.
    */
   readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
-  /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
+  /**
+   * Counts the keys of a range faster than a scan.
+   *
+   * @returns `undefined` if the view can't; then the caller must scan.
+   */
   countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
-  /** Is called after each page of a paginated list, so that the next page needn't count the remaining keys again. */
+  /**
+   * Is called after each page of a paginated list, so that the next page needn't count the remaining keys
+   * again.
+   */
   recordPage?(keys: ListPage): void;
   readonly values?: CachedValues | undefined;
 }
@@ -53,11 +69,16 @@ export interface ListPage {
   readonly next: Uint8Array;
 }
 
-/** A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with their keys as binary strings (*names*). */
+/**
+ * A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with
+ * their keys as binary strings (*names*).
+ */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The length of the prefix of `from` that all keys of the range have. The returned names omit this prefix. */
+  /**
+   * The length of the prefix of `from` that all keys of the range have. The returned names omit this prefix.
+   */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
@@ -85,11 +106,17 @@ export interface ScanOptions {
   readonly reverse?: boolean;
   /** Values are not needed and come back empty. */
   readonly keysOnly?: boolean;
-  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large range. */
+  /**
+   * Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large
+   * range.
+   */
   readonly expect?: number;
   /** The most bytes to read ahead, for a reader that soon stops. */
   readonly aheadBytesMax?: number;
-  /** If true, `seek` may also move backwards. Use it to read single rows of a whole column in any order: each seek then reads only one row. */
+  /**
+   * If true, `seek` may also move backwards. Use it to read single rows of a whole column in any order: each
+   * seek then reads only one row.
+   */
   readonly seeksBack?: boolean;
 }
 
@@ -97,7 +124,10 @@ export interface ScanOptions {
 export interface RowIterator extends Disposable {
   /** `undefined` at the end. Returned rows stay valid. */
   next(): Row | undefined;
-  /** Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without `seeksBack`. */
+  /**
+   * Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without
+   * `seeksBack`.
+   */
   seek(key: Uint8Array): void;
 }
 
@@ -119,7 +149,10 @@ export interface KeyCount {
   readonly count: number;
   /** How many keys had to be read. */
   readonly read: number;
-  /** Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before that. */
+  /**
+   * Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before
+   * that.
+   */
   readonly next: Uint8Array | undefined;
   /** The part of the range with its last keys, if `lastKeys` requested it and it is known. */
   readonly tail?: RangeTail | undefined;

@@ -24,8 +24,8 @@ import { hasSeparateValue } from "../migrations/separate-values";
 const INLINE_LOCATION: ValueLocation = { sub: 0, rowBytes: 0 };
 
 /**
- * The rows that one apply batch has changed, in the order of their keys, until they are written. `latest` is written once per key, however
- * often the key changes. Each superseded version gets one row of `history`.
+ * The rows that one apply batch has changed, in the order of their keys, until they are written. `latest` is
+ * written once per key, however often the key changes. Each superseded version gets one row of `history`.
  */
 export class BatchChanges {
   readonly #latest = new SortedRows<LatestEntry>();
@@ -36,7 +36,9 @@ export class BatchChanges {
   #firstMain: Revision | undefined;
   /** The bytes by which the store grows through the rows that bulk deletions have already written. */
   #bulkDeleteGrowth = 0;
-  /** The layout for values that are put from now on. Updates and deletes neither read nor move large values. */
+  /**
+   * The layout for values that are put from now on. Updates and deletes neither read nor move large values.
+   */
   layout = VALUE_LAYOUT;
 
   /** @param cost The batch's cost, to which each read or changed row is added. */
@@ -83,7 +85,10 @@ export class BatchChanges {
     this.#set(entry, undefined);
   }
 
-  /** Deletes a stored row that the batch hasn't touched. The deletion goes straight into the engine's batch, and no entry is kept in memory. */
+  /**
+   * Deletes a stored row that the batch hasn't touched. The deletion goes straight into the engine's batch,
+   * and no entry is kept in memory.
+   */
   deleteDirectly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
     batch.del("latest", key);
     this.#bulkDeleteGrowth +=
@@ -131,7 +136,11 @@ export class BatchChanges {
     this.#latest.add(entry);
   }
 
-  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  /**
+   * Puts every change into `batch`.
+   *
+   * @returns By how many bytes the store grows; may be negative.
+   */
   flush(batch: WriteBatch): number {
     let growth = this.#bulkDeleteGrowth;
     for (const entry of this.#latest.all) {
@@ -152,12 +161,18 @@ export class BatchChanges {
     this.cost.bytes += row?.length ?? 0;
   }
 
-  /** Returns the event row of a large value that this batch has put, or `undefined` if `key` names no such row. */
+  /**
+   * Returns the event row of a large value that this batch has put, or `undefined` if `key` names no such
+   * row.
+   */
   rowWithValue(column: "history" | "event", key: Uint8Array): Uint8Array | undefined {
     return column === "event" && this.#largeValues.size > 0 ? this.#valueRow(key) : undefined;
   }
 
-  /** Makes a stand-in for the event row of a large value that this batch has put. Only the value at its end is filled in. */
+  /**
+   * Makes a stand-in for the event row of a large value that this batch has put. Only the value at its end is
+   * filled in.
+   */
   #valueRow(key: Uint8Array): Uint8Array | undefined {
     const value = this.#largeValues.get(mainOfEventRowKey(key))?.[subOfEventRowKey(key)];
     if (value === undefined) return undefined;

@@ -1,7 +1,11 @@
 /**
  * Deletes the keys of a range or a lease within an apply batch.
  *
- * Such a command may delete millions of keys, and a `LatestEntry` for each would take more memory than the keys themselves. So only the first keys of a batch get entries. The others are deleted in bulk: their deletions go straight into the engine's batch, and only their binary strings are kept. If a later command of the batch touches such a key, its entry is created then (*materialized*). Both paths write the same rows.
+ * Such a command may delete millions of keys, and a `LatestEntry` for each would take more memory than the
+ * keys themselves. So only the first keys of a batch get entries. The others are deleted in bulk: their
+ * deletions go straight into the engine's batch, and only their binary strings are kept. If a later command
+ * of the batch touches such a key, its entry is created then (*materialized*). Both paths write the same
+ * rows.
  */
 import { ScratchMemory, successorOf } from "@quorate/base";
 import { liveKeyValueBytes } from "../rows/latest-row";
@@ -23,7 +27,10 @@ export interface Deletion {
   readonly main: Revision;
   /** Is called for each key that has an entry, and must delete it. */
   readonly onEntry: (entry: LatestEntry) => void;
-  /** Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row are valid until the next call. */
+  /**
+   * Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row
+   * are valid until the next call.
+   */
   readonly onBulkDeleted: (key: Uint8Array, row: Uint8Array) => void;
 }
 

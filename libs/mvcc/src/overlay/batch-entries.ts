@@ -29,12 +29,17 @@ export class BatchEntries {
     return this.#removed;
   }
 
-  /** Returns the entry of a key, given as a binary string, if it has one. Keys in `removed` are not materialized. */
+  /**
+   * Returns the entry of a key, given as a binary string, if it has one. Keys in `removed` are not
+   * materialized.
+   */
   peek(name: string): LatestEntry | undefined {
     return this.#entries.get(name);
   }
 
-  /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
+  /**
+   * Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied.
+   */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#prefetched = new PrefetchedEntries(keys, this.#loadAll(keys));
   }
@@ -85,7 +90,10 @@ export class BatchEntries {
     return entry;
   }
 
-  /** Takes over a key that an earlier step has written, so that its second change within the revision supersedes the same version. */
+  /**
+   * Takes over a key that an earlier step has written, so that its second change within the revision
+   * supersedes the same version.
+   */
   carryOver({ key, row, changedIn, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedIn = changedIn;
@@ -93,7 +101,9 @@ export class BatchEntries {
     this.#entries.set(binaryString(key), entry);
   }
 
-  /** Returns the entry of a key that the batch has touched. A key that was deleted in bulk gets its entry now. */
+  /**
+   * Returns the entry of a key that the batch has touched. A key that was deleted in bulk gets its entry now.
+   */
   findTouched(name: string, key: Uint8Array): LatestEntry | undefined {
     const existing = this.#entries.get(name);
     if (existing !== undefined) return existing;

@@ -16,7 +16,10 @@ export class LatestEntry implements ChangedLatestRow {
   supersededRevision = 0 as Revision;
   /** Size of the `history` row that the last change made; 0 if it made none. */
   historyBytes = 0;
-  /** The sub revision of an earlier put of the same revision whose large value the last change has made unreferenced. See `ValueChange`. */
+  /**
+   * The sub revision of an earlier put of the same revision whose large value the last change has made
+   * unreferenced. See `ValueChange`.
+   */
   droppedSub: number | undefined;
   supersededValue: ValueLocation | undefined;
   /** The key's row before `changedIn`. */

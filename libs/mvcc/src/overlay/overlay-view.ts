@@ -1,9 +1,10 @@
 /**
- * The store as a command sees it: with the changes of the earlier commands of its apply batch, which are not written yet.
+ * The store as a command sees it: with the changes of the earlier commands of its apply batch, which are not
+ * written yet.
  *
- * A write to the engine for each command would be simpler. But one write for the batch costs far less, and a key that changes a hundred
- * times in a batch is then written to `latest` once. So the batch keeps its changes in memory, sorted, and reads merge them with the rows
- * of the store.
+ * A write to the engine for each command would be simpler. But one write for the batch costs far less, and a
+ * key that changes a hundred times in a batch is then written to `latest` once. So the batch keeps its
+ * changes in memory, sorted, and reads merge them with the rows of the store.
  */
 import { EMPTY_BYTES } from "@quorate/base";
 import { MergedRows, type BatchCost } from "../changes/merged-rows";
@@ -56,7 +57,11 @@ export class OverlayView implements ReadView {
     );
   }
 
-  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  /**
+   * Puts every change into `batch`.
+   *
+   * @returns By how many bytes the store grows; may be negative.
+   */
   flush(batch: WriteBatch): number {
     return this.changes.flush(batch);
   }

@@ -1,7 +1,10 @@
 /** How many keys a lookup skips at most. A transaction skips the keys of the branch that it doesn't take. */
 const SKIPPED_MAX = 128;
 
-/** The entries of prefetched keys. They are looked up in about the same order, and with the same key objects. So most lookups compare one pointer, and need neither a string nor a `Map`. */
+/**
+ * The entries of prefetched keys. They are looked up in about the same order, and with the same key objects.
+ * So most lookups compare one pointer, and need neither a string nor a `Map`.
+ */
 export class PrefetchedEntries<Entry> {
   #nextIndex = 0;
 

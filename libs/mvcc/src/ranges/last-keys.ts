@@ -56,7 +56,8 @@ export function lastVersions(
 /** Yields the last rows, descending. */
 function* lastRows(view: ReadView, { from, to, count }: RangeTail, limit: number): Generator<Row> {
   if (count === 0) return;
-  // A few keys may lie among many tombstones. RocksDB skips those many times faster in a forward scan, and forward scans are cached.
+  // A few keys may lie among many tombstones. RocksDB skips those many times faster in a forward scan, and
+  // forward scans are cached.
   if (count <= FORWARD_SCAN_KEYS_MAX) {
     using rows = view.scan("latest", from, to);
     return yield* Array.from({ length: count }, () => rows.next())

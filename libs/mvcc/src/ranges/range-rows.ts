@@ -3,7 +3,10 @@ import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
-/** The most bytes that a key-value takes in a response, besides its key and value. It decides whether a command runs, so it must not change. */
+/**
+ * The most bytes that a key-value takes in a response, besides its key and value. It decides whether a
+ * command runs, so it must not change.
+ */
 export const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {

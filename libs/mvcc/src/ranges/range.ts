@@ -11,14 +11,18 @@ import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
-/** The lowest limit with which a range counts as the first page of a list. Ranges with a lower limit hardly ever are, and there are many of them. */
+/**
+ * The lowest limit with which a range counts as the first page of a list. Ranges with a lower limit hardly
+ * ever are, and there are many of them.
+ */
 const PAGE_KEYS_MIN = 100;
 
 /**
  * Serves a range request. The caller must have checked its revision.
  *
  * @param currentRevision The newest revision in the view, which is also the revision of the response.
- * @param counting If false, `count` is 0 and keys after the limit aren't read, unless the request is for a count only. Pages use this, because each page would count the rest again.
+ * @param counting If false, `count` is 0 and keys after the limit aren't read, unless the request is for a
+ *   count only. Pages use this, because each page would count the rest again.
  * @returns Keys and values that the caller may keep.
  */
 export function range(
@@ -44,13 +48,14 @@ export interface RangeSlice {
 }
 
 /**
- * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up. The parts at one
- * revision add up to the whole range, and their counts to its count.
+ * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up.
+ * The parts at one revision add up to the whole range, and their counts to its count.
  *
  * Only a range in key order can be read in parts.
  *
  * @param currentRevision As for {@link range}.
- * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange} then.
+ * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange}
+ *   then.
  */
 export function rangeSlice(
   view: ReadView,
@@ -97,7 +102,10 @@ interface ReadOptions {
   readonly budget: RangeBudget | undefined;
 }
 
-/** Reads a range in key order, as far as the budget allows. If the result has no `next`, it is complete and sorted. */
+/**
+ * Reads a range in key order, as far as the budget allows. If the result has no `next`, it is complete and
+ * sorted.
+ */
 function readRangeInKeyOrder(
   view: ReadView,
   request: RangeRequest,
@@ -164,7 +172,8 @@ function collect(
 ): CollectedVersions {
   const matches: StoredVersion[] = [];
   const filtered = isFiltered(request);
-  // Drop values early. Otherwise a keys-only request would keep all of them in memory until its response is sent.
+  // Drop values early. Otherwise a keys-only request would keep all of them in memory until its response is
+  // sent.
   const dropsValues = needsNoValues(request);
   const limit = request.limit > 0 ? request.limit : Infinity;
   let page: CollectedVersions["page"];

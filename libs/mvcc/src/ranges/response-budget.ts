@@ -6,22 +6,34 @@ import { limitsBeforeSorting } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** The fraction of the budget that each command gets at least, so that a small response isn't deferred because earlier ones were large. */
+/**
+ * The fraction of the budget that each command gets at least, so that a small response isn't deferred because
+ * earlier ones were large.
+ */
 const COMMAND_FRACTION_MIN = 1 / 256;
 /** The limit for all responses that their clients haven't fetched yet, as a multiple of `bytesMax`. */
 const UNSENT_BUDGET_FACTOR = 4;
-/** The fraction of their size with which key-values count if they are read but not returned. They cost time, but no memory. */
+/**
+ * The fraction of their size with which key-values count if they are read but not returned. They cost time,
+ * but no memory.
+ */
 const SCANNED_FRACTION = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
 const LAST_ROWS_MAX = 10_000;
 
-/** A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later. */
+/**
+ * A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory
+ * for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later.
+ */
 export class ResponseBudget {
   /** The bytes of the key-values that were measured so far, also of those that did not fit. */
   requestedBytes = 0;
   #leftBytes: number;
 
-  /** @param unsentBytes The key-values that earlier responses still hold, because their clients haven't fetched them. */
+  /**
+   * @param unsentBytes The key-values that earlier responses still hold, because their clients haven't
+   *   fetched them.
+   */
   constructor(
     readonly bytesMax: number,
     unsentBytes = 0,

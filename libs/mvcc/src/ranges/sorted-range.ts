@@ -25,8 +25,9 @@ export interface SortedRangeSource {
 }
 
 /**
- * Reads a range that is not in key order, in steps, between which the store may change. All steps read at the revision of the first one.
- * It chooses the versions by their keys and revisions, and then reads only the values that it returns.
+ * Reads a range that is not in key order, in steps, between which the store may change. All steps read at the
+ * revision of the first one. It chooses the versions by their keys and revisions, and then reads only the
+ * values that it returns.
  */
 export class SortedRange implements Disposable {
   #steps = this.#run();
@@ -40,7 +41,11 @@ export class SortedRange implements Disposable {
     private readonly source: SortedRangeSource,
   ) {}
 
-  /** Reads as much as the budget allows. @returns `undefined` until everything is read. */
+  /**
+   * Reads as much as the budget allows.
+   *
+   * @returns `undefined` until everything is read.
+   */
   step(budget: RangeBudget): SortedRangeResult | undefined {
     const { compactRevision } = this.source.revisions();
     if (this.request.revision > 0 && this.request.revision < compactRevision)
@@ -83,7 +88,8 @@ export class SortedRange implements Disposable {
   }
 
   /**
-   * Adds the versions from `key` on to the selection, as far as the budget allows. No scan stays open between two steps.
+   * Adds the versions from `key` on to the selection, as far as the budget allows. No scan stays open between
+   * two steps.
    *
    * @returns The key at which the rest of the range begins, if there is one.
    */
@@ -113,7 +119,10 @@ export class SortedRange implements Disposable {
   }
 }
 
-/** A top-k selection: the first versions in the sort order of a request. It retains only about as many as the limit allows. */
+/**
+ * A top-k selection: the first versions in the sort order of a request. It retains only about as many as the
+ * limit allows.
+ */
 class TopVersions {
   /** The number of all versions, including those that the filters exclude. */
   count = 0;

@@ -37,8 +37,9 @@ function ascendingBy(request: RangeRequest): Comparator {
 /**
  * True if the limit is applied in key order, before sorting.
  *
- * With a sort order or filters etcd fetches everything first. With a sort target but no order it applies the limit in key order and
- * then sorts the result. That is odd, but clients may see it. Filters without an order give the same result both ways.
+ * With a sort order or filters etcd fetches everything first. With a sort target but no order it applies the
+ * limit in key order and then sorts the result. That is odd, but clients may see it. Filters without an order
+ * give the same result both ways.
  */
 export function limitsBeforeSorting(request: RangeRequest): boolean {
   return sortComparator(request) === undefined || (request.sortOrder === "none" && !isFiltered(request));

@@ -1,21 +1,24 @@
 /**
  * Reads the key-values of a response that is too large for memory, while the response is being sent.
  *
- * A transaction of 100 bytes may return a gigabyte. etcd builds the whole response in memory. Here that would break the member's memory
- * limit, and would block the entries after the transaction until all is read.
+ * A transaction of 100 bytes may return a gigabyte. etcd builds the whole response in memory. Here that would
+ * break the member's memory limit, and would block the entries after the transaction until all is read.
  *
- * But the store keeps old versions, so the key-values can be read later. The response gets only an `UnreadRange`: the request, and the
- * revision at which to read it. This file turns it into chunks of key-values. Each chunk opens a new scan, so the store may go on
- * changing in between, as long as that revision's history is kept. The range is read twice: `measure` finds the size, which gRPC must send
- * first, and `read` yields the contents.
+ * But the store keeps old versions, so the key-values can be read later. The response gets only an
+ * `UnreadRange`: the request, and the revision at which to read it. This file turns it into chunks of
+ * key-values. Each chunk opens a new scan, so the store may go on changing in between, as long as that
+ * revision's history is kept. The range is read twice: `measure` finds the size, which gRPC must send first,
+ * and `read` yields the contents.
  *
  * Two cases need more than a scan at one revision:
  *
- * - A range in a transaction sees the earlier operations of that transaction, but not the later ones. No revision shows that state. So the
- *   range is read at the revision before the transaction, and the keys that were `changed` so far are taken from the next revision. If the
- *   transaction changes a key twice, the `UnreadRange` itself has the versions in between (`interim`).
- * - A sorted range may not fit into memory either. It is then read in several passes, and each pass selects the next key-values in the sort
- *   order, as many as fit. The time grows with the square of the range's size.
+ * - A range in a transaction sees the earlier operations of that transaction, but not the later ones. No
+ *   revision shows that state. So the range is read at the revision before the transaction, and the keys that
+ *   were `changed` so far are taken from the next revision. If the transaction changes a key twice, the
+ *   `UnreadRange` itself has the versions in between (`interim`).
+ * - A sorted range may not fit into memory either. It is then read in several passes, and each pass selects
+ *   the next key-values in the sort order, as many as fit. The time grows with the square of the range's
+ *   size.
  */
 import { compareBytes, equalBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
@@ -34,7 +37,10 @@ import type {
 import { versionAt } from "./versions";
 import type { ReadView } from "../model/view";
 
-/** Returns the store as it is now. The store may change between two chunks, as long as it keeps the history at the revision of the range. */
+/**
+ * Returns the store as it is now. The store may change between two chunks, as long as it keeps the history at
+ * the revision of the range.
+ */
 export type CurrentStore = () => { readonly view: ReadView; readonly revision: Revision };
 
 export interface UnreadRangeLimits {
@@ -44,7 +50,10 @@ export interface UnreadRangeLimits {
   readonly sortedBytes: () => number;
 }
 
-/** A generator of chunks of versions. Each chunk takes a few milliseconds at most. A chunk may be empty, so that the caller can pause. */
+/**
+ * A generator of chunks of versions. Each chunk takes a few milliseconds at most. A chunk may be empty, so
+ * that the caller can pause.
+ */
 type Chunks<Version, Result = void> = Generator<readonly Version[], Result, void>;
 
 const CHUNK_BYTES = 128 * 1024;
@@ -73,7 +82,10 @@ export class UnreadRangeReader {
     private readonly limits: UnreadRangeLimits,
   ) {}
 
-  /** Yields the key-values of the response in any order, and without reading large values. That is enough to compute its size. */
+  /**
+   * Yields the key-values of the response in any order, and without reading large values. That is enough to
+   * compute its size.
+   */
   *measure(range: UnreadRange): Chunks<StoredVersion, Pick<RangeResponse, "more" | "count">> {
     const { request } = range;
     if (request.countOnly) return { more: false, count: yield* this.#count(range) };
@@ -116,7 +128,10 @@ export class UnreadRangeReader {
     }
   }
 
-  /** Reads the whole range once, and selects the first key-values that sort after `after`: as many as fit into memory, and at least one. */
+  /**
+   * Reads the whole range once, and selects the first key-values that sort after `after`: as many as fit into
+   * memory, and at least one.
+   */
   *#select(
     range: UnreadRange,
     compare: Comparator,
@@ -232,7 +247,11 @@ export class UnreadRangeReader {
   }
 }
 
-/** Converts the first `limit` versions, or all if the limit is not above 0. @returns True if there are more. */
+/**
+ * Converts the first `limit` versions, or all if the limit is not above 0.
+ *
+ * @returns True if there are more.
+ */
 function* takeUpTo<Version>(
   limit: number,
   chunks: Chunks<StoredVersion>,

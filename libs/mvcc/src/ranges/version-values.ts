@@ -44,7 +44,10 @@ export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
     this.versions.close();
   }
 
-  /** Collects `first` and the following versions whose large values one lookup will read. A version that has its value already ends the group. */
+  /**
+   * Collects `first` and the following versions whose large values one lookup will read. A version that has
+   * its value already ends the group.
+   */
   #readAhead(first: StoredVersion): readonly StoredVersion[] {
     const versions = [first];
     let bytes = 0;

@@ -28,12 +28,17 @@ export interface Versions {
   countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /** True if `next` has ended early, because skipping keys without a visible version has used up the budget. */
+  /**
+   * True if `next` has ended early, because skipping keys without a visible version has used up the budget.
+   */
   readonly isTruncated?: boolean;
   close(): void;
 }
 
-/** How many rows are counted on the open iterator. For more, a new keys-only iterator is faster, but it takes tens of microseconds to open. */
+/**
+ * How many rows are counted on the open iterator. For more, a new keys-only iterator is faster, but it takes
+ * tens of microseconds to open.
+ */
 const COUNT_WITH_VALUES_MAX = 64;
 /** How many rows that a range has already read may be read again for its count. */
 const RECOUNTED_MAX = 384;
@@ -102,9 +107,9 @@ export class CurrentVersions implements Versions {
   }
 
   /**
-   * Counts with the view's cached counts. A count that begins at a new key must read the keys near it. The first keys of a range may be
-   * requested again and again while they change, as in a queue, but the start of the range stays the same. So the count begins at that
-   * start, and not at the last key that was read.
+   * Counts with the view's cached counts. A count that begins at a new key must read the keys near it. The
+   * first keys of a range may be requested again and again while they change, as in a queue, but the start of
+   * the range stays the same. So the count begins at that start, and not at the last key that was read.
    */
   #countInView(options: CountOptions): KeyCount | undefined {
     if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_MAX) {
@@ -144,8 +149,9 @@ export class CurrentVersions implements Versions {
 /**
  * The versions visible at a past revision, merged from `latest` and `history`.
  *
- * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns. `latest` is opened first: a
- * version that is superseded in between then shows in the later view of `history`. So the applier needn't be locked.
+ * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns.
+ * `latest` is opened first: a version that is superseded in between then shows in the later view of
+ * `history`. So the applier needn't be locked.
  */
 export class PastVersions implements Versions {
   readonly #view: ReadView;
@@ -161,7 +167,10 @@ export class PastVersions implements Versions {
   #last: Pick<Row, "key"> | undefined;
   isTruncated = false;
 
-  /** @param budget Is charged for each skipped key that has no visible version. A prefix such as a queue may have any number of them. */
+  /**
+   * @param budget Is charged for each skipped key that has no visible version. A prefix such as a queue may
+   *   have any number of them.
+   */
   constructor(
     view: ReadView,
     range: KeyRange,
@@ -241,13 +250,16 @@ export class PastVersions implements Versions {
     return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
   }
 
-  /** Skips all `history` rows of the current key. If `needsVersion` is true, returns the row that was visible at the revision. */
+  /**
+   * Skips all `history` rows of the current key. If `needsVersion` is true, returns the row that was visible
+   * at the revision.
+   */
   #skipHistoryOfKey(needsVersion: boolean): VersionRow | undefined {
     const prefix = prefixOfHistoryKey(this.#historyRow!.key);
     let visibleRow: VersionRow | undefined;
     if (needsVersion) {
-      // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had already been
-      // superseded.
+      // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had
+      // already been superseded.
       const candidate = this.#advance(
         prefix,
         (row) => modRevisionOfHistoryKey(row.key) <= this.#revision,
@@ -260,7 +272,10 @@ export class PastVersions implements Versions {
     return visibleRow;
   }
 
-  /** Advances to the first row of the key, from the current one on, for which `isMatch` is true. Returns `undefined` if there is none. */
+  /**
+   * Advances to the first row of the key, from the current one on, for which `isMatch` is true. Returns
+   * `undefined` if there is none.
+   */
   #advance(
     prefix: Uint8Array,
     isMatch: (row: Row) => boolean,

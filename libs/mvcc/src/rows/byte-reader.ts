@@ -1,6 +1,8 @@
 import { invariant } from "@quorate/base";
 
-/** Reads what `ByteWriter` wrote. Undecodable bytes mean a bug or a corrupt disk, so they break an invariant. */
+/**
+ * Reads what `ByteWriter` wrote. Undecodable bytes mean a bug or a corrupt disk, so they break an invariant.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #offset: number;

@@ -27,9 +27,15 @@ import { NO_LEASE, type Event, type KeyValue, type Revision, type ValueLocation 
  * bytes of an event don't depend on its row, and the effect hash can cover them.
  */
 const PLAIN_FORMAT = 2;
-/** The format of a row with one event, to whose value a version refers. Compaction deletes such a row together with the version. */
+/**
+ * The format of a row with one event, to whose value a version refers. Compaction deletes such a row together
+ * with the version.
+ */
 const VALUE_FORMAT = 3;
-/** Like `VALUE_FORMAT`, with the location of the superseded value. The location isn't part of the event, because it may differ between members. */
+/**
+ * Like `VALUE_FORMAT`, with the location of the superseded value. The location isn't part of the event,
+ * because it may differ between members.
+ */
 const LINKED_FORMAT = 4;
 const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, VALUE_FORMAT, LINKED_FORMAT];
 const LINKED_HEADER_BYTES = 9;
@@ -70,7 +76,10 @@ export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventMe
 
 type EventMetadata = Omit<Event, "kind" | "kv">;
 
-/** Returns the size, key included, of the row that a put with a large value gets for itself. The value is the end of that row. */
+/**
+ * Returns the size, key included, of the row that a put with a large value gets for itself. The value is the
+ * end of that row.
+ */
 export function valueRowBytes(
   kv: KeyValue,
   { main, sub, supersededRevision, historyBytes }: EventMetadata,
@@ -159,7 +168,10 @@ export function holdsValue(row: Uint8Array): boolean {
   return row[0] === VALUE_FORMAT || row[0] === LINKED_FORMAT;
 }
 
-/** Returns the location of the value that the row's only event has superseded; `undefined` if the row doesn't record it. */
+/**
+ * Returns the location of the value that the row's only event has superseded; `undefined` if the row doesn't
+ * record it.
+ */
 export function readSupersededValueLocation(row: Uint8Array): ValueLocation | undefined {
   return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }

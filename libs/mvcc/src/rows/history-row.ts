@@ -42,7 +42,9 @@ export function historyPrefix(key: Uint8Array): Uint8Array {
   return escapeInto(key, 0, UNPOOLED_ALLOCATOR);
 }
 
-/** The key of the version with mod revision `mod`. A seek to it finds the newest version at or before `mod`. */
+/**
+ * The key of the version with mod revision `mod`. A seek to it finds the newest version at or before `mod`.
+ */
 export function historyKey(key: Uint8Array, mod: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
   const row = escapeInto(key, REVISION_BYTES, memory);
   writeUint64(row, row.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - mod);
@@ -99,14 +101,17 @@ export function toHistoryRow(latest: Uint8Array, superseding: Revision, memory: 
 }
 
 /**
- * The size of a superseded version's row, key and value. It is part of the effect hash, so it must not depend on where the value is
- * stored.
+ * The size of a superseded version's row, key and value. It is part of the effect hash, so it must not depend
+ * on where the value is stored.
  */
 export function historyRowBytes(key: Uint8Array, valueBytes: number): number {
   return escapedLength(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
 }
 
-/** Returns the revision that superseded the version in a row of `history`. It is 0 if the value is separate. The end row then has the revision, and without an end row the version isn't superseded. */
+/**
+ * Returns the revision that superseded the version in a row of `history`. It is 0 if the value is separate.
+ * The end row then has the revision, and without an end row the version isn't superseded.
+ */
 export function readSupersedingRevision(row: Uint8Array): Revision {
   return readUint64(row, SUPERSEDING_OFFSET) as Revision;
 }

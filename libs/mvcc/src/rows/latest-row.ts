@@ -81,7 +81,10 @@ export function hasValueReference(row: Uint8Array): boolean {
   return row[LATEST_VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
-/** Decodes the reference in a row of `latest` or `history` whose value is in `event`. It has the same offset in both. */
+/**
+ * Decodes the reference in a row of `latest` or `history` whose value is in `event`. It has the same offset
+ * in both.
+ */
 export function readValueReference(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
@@ -123,7 +126,10 @@ export function versionOfLatest(row: Uint8Array, start = 0): number {
   return readVersion(row, start + LATEST_VERSION_OFFSET);
 }
 
-/** Reads a version field without its first byte. Versions are below 2^53, so that byte is free to flag where the value is stored. */
+/**
+ * Reads a version field without its first byte. Versions are below 2^53, so that byte is free to flag where
+ * the value is stored.
+ */
 export function readVersion(row: Uint8Array, offset: number): number {
   const upper = readUint32(row, offset) & 0xff_ffff;
   const lower = readUint32(row, offset + 4);

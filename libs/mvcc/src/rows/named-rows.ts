@@ -9,7 +9,10 @@ import type { NamedRows, NamedScan, ReadView } from "../model/view";
 /** The most bytes of keys and values that one call reads. */
 const READ_BYTES_MAX = 512 * 1024;
 
-/** Reads the first rows of a range, with their keys as binary strings. It uses the view's fast path if there is one, and a scan otherwise. */
+/**
+ * Reads the first rows of a range, with their keys as binary strings. It uses the view's fast path if there
+ * is one, and a scan otherwise.
+ */
 export function readNamed<Column extends string>(
   view: ReadView<Column>,
   column: Column,

@@ -18,7 +18,10 @@ export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
   writeAfterValue(writer, kv);
 }
 
-/** Writes the fields before the value's bytes, including the value's length. The value itself needn't have been read. */
+/**
+ * Writes the fields before the value's bytes, including the value's length. The value itself needn't have
+ * been read.
+ */
 export function writeBeforeValue(writer: ByteWriter, kv: StoredVersion): void {
   writeBytes(writer, KEY_TAG, kv.key);
   writeNumber(writer, CREATE_REVISION_TAG, kv.createRevision);

@@ -51,10 +51,16 @@ class ValueInHistory extends UnreadValue {
   }
 }
 
-/** The arena for row keys. A small array of its own would be on the JavaScript heap, and the engine would first have to move it out. */
+/**
+ * The arena for row keys. A small array of its own would be on the JavaScript heap, and the engine would
+ * first have to move it out.
+ */
 const ROW_KEY_ARENA = new ByteArena();
 
-/** Decodes the version in a row of `latest`. The result has views into `key` and `row`, so copy a row of the engine first. */
+/**
+ * Decodes the version in a row of `latest`. The result has views into `key` and `row`, so copy a row of the
+ * engine first.
+ */
 export function decodeLatestVersion(key: Uint8Array, row: Uint8Array): StoredVersion {
   const modRevision = modRevisionOfLatest(row);
   return {
@@ -122,7 +128,10 @@ export function withValues(view: ReadView, versions: readonly StoredVersion[]): 
   return results as KeyValue[];
 }
 
-/** Reads the large values of the versions at these indexes, and replaces those versions by complete key-values. */
+/**
+ * Reads the large values of the versions at these indexes, and replaces those versions by complete
+ * key-values.
+ */
 function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly number[]): void {
   for (const column of ["event", "history"] as const) {
     const inColumn = indexes.filter((index) => isUnreadIn(column, versions[index]!));
@@ -162,7 +171,10 @@ function toKeyValue(
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-/** Copies a version's key and value into memory of their own. Use it if only a few of the scanned versions are retained: a scanned row shares its memory with its neighbours, and would keep them all alive. */
+/**
+ * Copies a version's key and value into memory of their own. Use it if only a few of the scanned versions are
+ * retained: a scanned row shares its memory with its neighbours, and would keep them all alive.
+ */
 export function detachedCopy<Version extends StoredVersion>(version: Version): Version {
   if (version instanceof PackedKeyValue) return version;
   const { key, value } = version;

@@ -9,7 +9,10 @@ export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
 
 /** A version in `history`. */
 export interface VersionRow extends Row {
-  /** The revision that superseded the version. It is {@link NOT_SUPERSEDED} if the version is still current, and is in `history` only because its value is separate. */
+  /**
+   * The revision that superseded the version. It is {@link NOT_SUPERSEDED} if the version is still current,
+   * and is in `history` only because its value is separate.
+   */
   readonly superseding: Revision;
 }
 
@@ -45,7 +48,10 @@ export class VersionRows implements Disposable {
     this.#rows[Symbol.dispose]();
   }
 
-  /** Consumes the end row that directly follows a version, if there is one, and returns its superseding revision. */
+  /**
+   * Consumes the end row that directly follows a version, if there is one, and returns its superseding
+   * revision.
+   */
   #takeEnd(): Revision {
     const end = this.#lookahead;
     if (end === undefined || !isEndRowKey(end.key)) return NOT_SUPERSEDED;

@@ -1,10 +1,16 @@
 import { maxOf } from "@quorate/base";
 
-/** The limits for the number and the length of the prefixes, which together take at most 64 KiB. One byte has only 256 values, so a prefix never becomes empty. */
+/**
+ * The limits for the number and the length of the prefixes, which together take at most 64 KiB. One byte has
+ * only 256 values, so a prefix never becomes empty.
+ */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 
-/** Returns a few prefixes, as long as possible, that cover all the given keys. Keys and prefixes are binary strings. */
+/**
+ * Returns a few prefixes, as long as possible, that cover all the given keys. Keys and prefixes are binary
+ * strings.
+ */
 export function changedPrefixes(changed: readonly string[]): string[] {
   let length = PREFIX_BYTES_MAX;
   let prefixes = new Set<string>();

@@ -14,8 +14,8 @@ import type { ReadView, WriteBatch } from "../model/view";
 export type LoadedChange = Pick<Event, "kind" | "main" | "sub" | "kv">;
 
 /**
- * Loads the history of an etcd store, in one session or many. Unlike `ReplaySession` it accepts a compacted history, in which a key begins
- * with a later version and revisions are missing.
+ * Loads the history of an etcd store, in one session or many. Unlike `ReplaySession` it accepts a compacted
+ * history, in which a key begins with a later version and revisions are missing.
  *
  * Nothing is complete before `flush`, which must come between two main revisions.
  */
@@ -53,21 +53,28 @@ export class LoadingSession {
     if (kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
-    // Before the compact revision, an event is only needed for its value, or to delete the version that it superseded.
+    // Before the compact revision, an event is only needed for its value, or to delete the version that it
+    // superseded.
     if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
       this.#recorder.dropValue(main, entry.droppedSub);
     else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
     return superseded;
   }
 
-  /** Writes the rest into the batch. The session must not be used afterwards. @returns By how many bytes the store grows. */
+  /**
+   * Writes the rest into the batch. The session must not be used afterwards.
+   *
+   * @returns By how many bytes the store grows.
+   */
   flush(): number {
     return this.#recorder.flush(this.#batch) + this.#overlay.flush(this.#batch);
   }
 }
 
 /**
- * Removes the current version of a key without an event. This is for a key that etcd has deleted, if a compaction removed the tombstone before it was loaded. The version is not visible at any revision from that compaction on.
+ * Removes the current version of a key without an event. This is for a key that etcd has deleted, if a
+ * compaction removed the tombstone before it was loaded. The version is not visible at any revision from that
+ * compaction on.
  *
  * @param compaction The progress of this store's compaction.
  * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.
@@ -87,7 +94,8 @@ export function deleteWithoutEvent(
   if (!(version.value instanceof UnreadValue)) return { kv, freedBytes };
   const { column, rowKey } = version.value;
   const valueRow = view.get(column, rowKey)!;
-  // The event may refer to an earlier version that compaction has yet to delete. So the row becomes a plain event row, which that compaction then deletes.
+  // The event may refer to an earlier version that compaction has yet to delete. So the row becomes a plain
+  // event row, which that compaction then deletes.
   if (column === "event" && compareBytes(rowKey, compaction.row) >= 0) {
     const writer = new ByteWriter();
     encodeEvent(writer, decodeEventRow(rowKey, valueRow)[0]!);

@@ -12,8 +12,9 @@ export class ReplayMismatchError extends Error {
 }
 
 /**
- * Replays the changes of another store, so that `latest`, `history` and `event` get the same contents. An event holds everything
- * except the version that it supersedes, which must be in this store. Each event is checked against it.
+ * Replays the changes of another store, so that `latest`, `history` and `event` get the same contents. An
+ * event holds everything except the version that it supersedes, which must be in this store. Each event is
+ * checked against it.
  *
  * Nothing is written before `flush`, which must come between two main revisions.
  */
@@ -74,7 +75,11 @@ export class ReplaySession {
     this.#sub = sub;
   }
 
-  /** Puts every change into `batch`. The session must not be used afterwards. @returns By how many bytes the store grows. */
+  /**
+   * Puts every change into `batch`. The session must not be used afterwards.
+   *
+   * @returns By how many bytes the store grows.
+   */
   flush(batch: WriteBatch): number {
     return this.#overlay.flush(batch) + this.#recorder.flush(batch);
   }

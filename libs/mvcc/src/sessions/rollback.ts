@@ -23,8 +23,8 @@ import { toSeparateLatestRow, endRowKey } from "../migrations/separate-values";
 /**
  * Undoes all changes after `target`, with one batch per event row.
  *
- * Each key gets back the version that its first change after `target` superseded, or is deleted if there was none. The later
- * versions are deleted from `history`.
+ * Each key gets back the version that its first change after `target` superseded, or is deleted if there was
+ * none. The later versions are deleted from `history`.
  *
  * @param target Not below the compact revision, so that all versions visible then still exist.
  * @param write Calls `fill` with a batch and writes the batch before it returns.

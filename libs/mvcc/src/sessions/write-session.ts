@@ -41,9 +41,14 @@ import { decodeLatestVersion, withValue, withValues } from "../rows/stored-versi
 import type { ValueLayout } from "../rows/value-layout";
 import type { ReadView, Row, WriteBatch } from "../model/view";
 
-/** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
+/**
+ * Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease.
+ */
 export interface LeaseAttachments {
-  /** Is called when the lease of `key` changes. Either lease may be `NO_LEASE`. The key is valid only during the call. */
+  /**
+   * Is called when the lease of `key` changes. Either lease may be `NO_LEASE`. The key is valid only during
+   * the call.
+   */
   onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void;
 }
 
@@ -68,7 +73,10 @@ export interface WriteSessionDependencies {
   readonly view: ReadView;
   readonly recorder: EventRecorder;
   readonly attachments?: LeaseAttachments;
-  /** Enables bulk deletions, which write their rows straight into the batch of `flush`. That is faster and needs less memory. By default nothing is written before `flush`. */
+  /**
+   * Enables bulk deletions, which write their rows straight into the batch of `flush`. That is faster and
+   * needs less memory. By default nothing is written before `flush`.
+   */
   readonly bulkDelete?: BulkDeleteOptions;
   /** Enables writing in steps. By default all changes stay in memory until `flush`. */
   readonly steps?: WriteSteps | undefined;
@@ -98,11 +106,11 @@ export interface ChangeCounts {
 }
 
 /**
- * The changes of one apply batch. Commands run one after another, each between `begin` and `end`. A command that changes something
- * takes the next main revision, and numbers its changes with sub revisions from 0.
+ * The changes of one apply batch. Commands run one after another, each between `begin` and `end`. A command
+ * that changes something takes the next main revision, and numbers its changes with sub revisions from 0.
  *
- * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`, except by large deletions
- * and by {@link WriteSteps}.
+ * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`,
+ * except by large deletions and by {@link WriteSteps}.
  */
 export class WriteSession implements TxnStore, StoreRevisions {
   #overlay: OverlayView;
@@ -119,7 +127,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #nextSub = 0;
   /** Is notified of each change from now on. */
   sizeListener: KeySizeListener | undefined;
-  /** The values that puts with `ignore_value` have written again. They collect here until the owner of the session unsets this field. */
+  /**
+   * The values that puts with `ignore_value` have written again. They collect here until the owner of the
+   * session unsets this field.
+   */
   rewrittenValues: RewrittenValue[] | undefined;
   /** The memory of the changes since the last step, without their events. */
   #changedBytes = 0;
@@ -170,14 +181,19 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#changedBytes + this.#recorder.length;
   }
 
-  /** All events, ordered by (main, sub). After a bulk deletion they are available only after `flush`, and are decoded at each call. */
+  /**
+   * All events, ordered by (main, sub). After a bulk deletion they are available only after `flush`, and are
+   * decoded at each call.
+   */
   get events(): readonly Event[] {
     invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
     if (this.#bulkDeletes === 0) return this.#events;
     return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
   }
 
-  /** For each of `events`, the row of `latest` that it superseded. The array is empty after a bulk deletion. */
+  /**
+   * For each of `events`, the row of `latest` that it superseded. The array is empty after a bulk deletion.
+   */
   get supersededRows(): readonly (Uint8Array | undefined)[] {
     return this.#bulkDeletes === 0 ? this.#supersededRows : [];
   }
@@ -220,7 +236,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#overlay.changes.layout = layout;
   }
 
-  /** Loads the keys that the next commands need, many with one call. Best in the order in which they are needed. */
+  /**
+   * Loads the keys that the next commands need, many with one call. Best in the order in which they are
+   * needed.
+   */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#overlay.entries.prefetch(keys);
   }
@@ -327,13 +346,20 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#compactRevision = revision;
   }
 
-  /** Advances to a later revision, between two commands. All earlier revisions count as compacted, so no watcher can cross the gap. */
+  /**
+   * Advances to a later revision, between two commands. All earlier revisions count as compacted, so no
+   * watcher can cross the gap.
+   */
   jumpTo(revision: Revision): void {
     this.#compactRevision = revision;
     this.#revision = revision;
   }
 
-  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  /**
+   * Puts every change into `batch`.
+   *
+   * @returns By how many bytes the store grows; may be negative.
+   */
   flush(batch: WriteBatch): number {
     const growth = this.#overlay.flush(batch);
     if (this.#bulkDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
@@ -368,8 +394,9 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   /**
-   * Returns the entries that the running transaction has changed and may change again. A written event row can't be changed. So if the
-   * version in such an entry will end within this revision, its event is marked now as one that no version refers to.
+   * Returns the entries that the running transaction has changed and may change again. A written event row
+   * can't be changed. So if the version in such an entry will end within this revision, its event is marked
+   * now as one that no version refers to.
    */
   #unfinishedEntries(): readonly LatestEntry[] {
     const txn = this.#txn;

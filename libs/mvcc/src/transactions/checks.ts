@@ -26,7 +26,9 @@ export function checkRange(request: RangeRequest, revisions: StoreRevisions): Mv
   return request.revision <= 0 ? undefined : checkRevision(request.revision, revisions);
 }
 
-/** Checks the revision of a range inside a transaction. As in etcd, only 0 means the current revision there. */
+/**
+ * Checks the revision of a range inside a transaction. As in etcd, only 0 means the current revision there.
+ */
 export function checkRangeOfTxn(request: RangeRequest, revisions: StoreRevisions): MvccError | undefined {
   return request.revision === 0 ? undefined : checkRevision(request.revision, revisions);
 }
@@ -39,7 +41,8 @@ export function checkPut(view: ReadView, request: PutRequest, leases: LeaseTable
 /**
  * Checks a put inside a transaction. As in etcd, the key is checked before the lease.
  *
- * @param deletedBefore Ranges that the transaction deletes before the put. A key in them has no value or lease to keep.
+ * @param deletedBefore Ranges that the transaction deletes before the put. A key in them has no value or
+ *   lease to keep.
  */
 export function checkPutOfTxn(
   view: ReadView,
@@ -67,12 +70,17 @@ function checkKeyExists(
   return exists && !deleted ? undefined : { code: "key-not-found" };
 }
 
-/** Checks whether the store can be hashed up to `revision`. As in etcd, 0 and negative numbers are allowed. */
+/**
+ * Checks whether the store can be hashed up to `revision`. As in etcd, 0 and negative numbers are allowed.
+ */
 export function checkHash(revision: Revision, revisions: StoreRevisions): MvccError | undefined {
   return revision <= 0 ? undefined : checkRevision(revision, revisions);
 }
 
-/** Checks whether the store can be compacted at `revision`, which must be above the last compaction and not in the future. */
+/**
+ * Checks whether the store can be compacted at `revision`, which must be above the last compaction and not in
+ * the future.
+ */
 export function checkCompact(revision: Revision, revisions: StoreRevisions): MvccError | undefined {
   if (revision <= revisions.compactRevision) return compactedError(revision, revisions);
   return revision > revisions.revision ? futureRevisionError(revision, revisions) : undefined;

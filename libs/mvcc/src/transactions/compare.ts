@@ -37,7 +37,10 @@ export function evaluateOnVersion(compare: Compare, kv: StoredVersion): boolean 
   }
 }
 
-/** Evaluates a compare against a missing key. Its revisions, version and lease count as 0. It has no value, so every compare of its value fails, even "not equal". */
+/**
+ * Evaluates a compare against a missing key. Its revisions, version and lease count as 0. It has no value, so
+ * every compare of its value fails, even "not equal".
+ */
 export function evaluateOnMissingKey(compare: Compare): boolean {
   const { target } = compare;
   if (target.kind === "value") return false;

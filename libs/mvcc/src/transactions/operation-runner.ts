@@ -24,7 +24,10 @@ export interface TxnStore {
   readonly view: ReadView;
   /** The revision that a read sees now. It rises by one after the first change of the command. */
   readonly visibleRevision: Revision;
-  /** True in the middle of a transaction that changes a key twice. No revision shows the state between those two changes. */
+  /**
+   * True in the middle of a transaction that changes a key twice. No revision shows the state between those
+   * two changes.
+   */
   readonly changesKeyTwice?: boolean;
   put(request: PutRequest): PutResponse;
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse;
@@ -32,7 +35,10 @@ export interface TxnStore {
 
 const UNSET = 0 as Revision;
 
-/** Runs the operations of one command whose response a client waits for. Key-values that exceed the response budget are left unread. */
+/**
+ * Runs the operations of one command whose response a client waits for. Key-values that exceed the response
+ * budget are left unread.
+ */
 export class OperationRunner {
   readonly #startRevision: Revision;
   readonly #changed: KeyRange[] = [];
@@ -96,7 +102,8 @@ export class OperationRunner {
       const version =
         isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
       if (version === undefined) continue;
-      // Compaction keeps the event row until this response is sent. But the second change of the key removes a value in `history`.
+      // Compaction keeps the event row until this response is sent. But the second change of the key removes
+      // a value in `history`.
       const isInEvent = version.value instanceof UnreadValue && version.value.column === "event";
       if (!copies.has(change)) copies.set(change, isInEvent ? version : withValue(view, version));
       versionsByKey.set(binaryString(change.key), copies.get(change)!);

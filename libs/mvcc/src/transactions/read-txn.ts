@@ -47,7 +47,10 @@ function isMultiKeyRange(op: RequestOp): boolean {
   return op.kind === "range" && !isSingleKey(op.request);
 }
 
-/** Runs a read-only transaction in steps, between which the store may change. All steps read at the revision of the first one. */
+/**
+ * Runs a read-only transaction in steps, between which the store may change. All steps read at the revision
+ * of the first one.
+ */
 export class ReadTxn implements Disposable {
   #steps = this.#run();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
@@ -61,7 +64,11 @@ export class ReadTxn implements Disposable {
     private readonly source: ReadTxnSource,
   ) {}
 
-  /** Reads as much as the budget allows. @returns `undefined` until everything is read. */
+  /**
+   * Reads as much as the budget allows.
+   *
+   * @returns `undefined` until everything is read.
+   */
   step(budget: RangeBudget): ReadTxnResult | undefined {
     if (this.source.revisions().compactRevision > this.#oldestRevision) {
       this[Symbol.dispose]();
@@ -91,7 +98,8 @@ export class ReadTxn implements Disposable {
       requests.push(op.request.revision > 0 ? op.request : { ...op.request, revision });
     }
     for (const request of requests) this.#oldestRevision = Math.min(this.#oldestRevision, request.revision);
-    // A compaction during the compares may have removed a revision that a range names. The next step starts again then.
+    // A compaction during the compares may have removed a revision that a range names. The next step starts
+    // again then.
     if (this.source.revisions().compactRevision > this.#oldestRevision) yield;
     const responses: ResponseOp[] = [];
     for (const request of requests) {

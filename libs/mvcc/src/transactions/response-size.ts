@@ -11,8 +11,8 @@ export interface ResponseSizeLimits {
   /** The newest revision in `view`. */
   readonly revision: Revision;
   /**
-   * An upper bound for the bytes of all keys and values in the view. If it is small, no rows need to be read. Members may pass
-   * different bounds, because the result doesn't depend on it.
+   * An upper bound for the bytes of all keys and values in the view. If it is small, no rows need to be read.
+   * Members may pass different bounds, because the result doesn't depend on it.
    */
   readonly storedBytes: number;
   /** Maximum size of a key with its value. */
@@ -54,7 +54,8 @@ function isTooLarge(
   putBytes: number,
 ): boolean {
   const { storedBytes, keyValueBytesMax, responseBytesMax } = limits;
-  // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the store.
+  // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the
+  // store.
   const wholeStoreBytes = 2 * storedBytes;
   let upperBoundBytes = putBytes;
   for (const { keys } of returned)

@@ -10,7 +10,10 @@ export interface KeyChangedTwice {
   readonly putsBeforeLast: number;
 }
 
-/** Finds the keys that a transaction changes twice. As in etcd, validation accepts a put together with a deletion of its key if the deletion has no upper end, or is in a later nested transaction. */
+/**
+ * Finds the keys that a transaction changes twice. As in etcd, validation accepts a put together with a
+ * deletion of its key if the deletion has no upper end, or is in a later nested transaction.
+ */
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;

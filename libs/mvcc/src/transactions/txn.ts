@@ -8,8 +8,8 @@ import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse
 import type { ReadView } from "../model/view";
 
 /**
- * The branches that a transaction takes: one flag for itself, then the flags of nested transactions in the taken branch, depth
- * first. All compares see the state before the transaction.
+ * The branches that a transaction takes: one flag for itself, then the flags of nested transactions in the
+ * taken branch, depth first. All compares see the state before the transaction.
  */
 export type TxnPath = readonly boolean[];
 
@@ -28,8 +28,9 @@ function extendPath(view: ReadView, txn: TxnRequest, currentRevision: Revision, 
 }
 
 /**
- * Checks whether the transaction can run along `path`. After this check nothing can fail, so all operations are done or none. As in
- * etcd all puts are checked before any range, which decides the error of a transaction with two faults.
+ * Checks whether the transaction can run along `path`. After this check nothing can fail, so all operations
+ * are done or none. As in etcd all puts are checked before any range, which decides the error of a
+ * transaction with two faults.
  */
 export function checkTxn(
   view: ReadView,
@@ -98,7 +99,8 @@ class TxnChecker {
 /**
  * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
  *
- * @param budget The response budget, or `undefined` if no client waits for the response. Nothing is then read for the response, and it has no results of operations.
+ * @param budget The response budget, or `undefined` if no client waits for the response. Nothing is then read
+ *   for the response, and it has no results of operations.
  */
 export function runTxn(
   store: TxnStore,
@@ -164,7 +166,9 @@ export function executedOperations(txn: TxnRequest, path: TxnPath): readonly Req
 }
 
 /**
- * Appends the operations that run in `txn`, recursively. This is not a generator inside {@link executedOperations}, because V8 creates a hidden class for each such generator, which keeps the whole request in memory until the next full garbage collection.
+ * Appends the operations that run in `txn`, recursively. This is not a generator inside
+ * {@link executedOperations}, because V8 creates a hidden class for each such generator, which keeps the
+ * whole request in memory until the next full garbage collection.
  *
  * @param pathIndex The index of `txn` in `path`.
  * @returns The index after its last nested transaction.

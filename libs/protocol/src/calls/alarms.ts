@@ -12,7 +12,10 @@ export interface Alarm {
   readonly memberId: bigint;
 }
 
-/** A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown one. */
+/**
+ * A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown
+ * one.
+ */
 export interface AlarmRequest {
   readonly action: "activate" | "deactivate";
   readonly type: AlarmType | undefined;
@@ -30,7 +33,11 @@ export const ALARM_NAMES: Readonly<Record<AlarmType, string>> = {
   corrupt: "CORRUPT",
 };
 
-/** An unknown action means GET, and an unknown type means no type. @throws {DecodeError} */
+/**
+ * An unknown action means GET, and an unknown type means no type.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeAlarmQuery(bytes: Uint8Array): AlarmQuery {
   const message = decodeMessage("AlarmRequest", etcdserverpb.AlarmRequest, bytes);
   const type = alarmTypeFromWire(message.alarm);
@@ -39,7 +46,11 @@ export function decodeAlarmQuery(bytes: Uint8Array): AlarmQuery {
   return { action, type, memberId: unsignedId(message.memberID) };
 }
 
-/** Decodes an alarm command in a log entry. @throws {DecodeError} Also if the request only reads alarms. */
+/**
+ * Decodes an alarm command in a log entry.
+ *
+ * @throws {DecodeError} Also if the request only reads alarms.
+ */
 export function decodeAlarmRequest(bytes: Uint8Array): AlarmRequest {
   const query = decodeAlarmQuery(bytes);
   if (query.action === "get") throw new DecodeError("AlarmRequest", "it changes no alarm");

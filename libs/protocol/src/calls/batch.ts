@@ -33,7 +33,11 @@ export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
   return wire.BatchRequest.encode({ calls: calls.map(tracedWireCall) }).finish();
 }
 
-/** The requests are views into `bytes`. @throws {DecodeError} */
+/**
+ * The requests are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeBatchRequest(bytes: Uint8Array): BatchCall[] {
   return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) =>
     call.traceparent
@@ -70,7 +74,10 @@ export function encodeBatchResponse(responses: readonly BatchCallResult[]): Uint
   }).finish();
 }
 
-/** Returns the bytes that precede a response of this size in an encoded batch response. Encoded entries can be concatenated, so a large response needs no copy. */
+/**
+ * Returns the bytes that precede a response of this size in an encoded batch response. Encoded entries can be
+ * concatenated, so a large response needs no copy.
+ */
 export function encodeBatchEntryHead(responseBytes: number): Uint8Array {
   const ok = firstFieldHead(responseBytes);
   return Uint8Array.from([...firstFieldHead(ok.length + responseBytes), ...ok]);
@@ -84,7 +91,11 @@ function firstFieldHead(length: number): number[] {
   return [...head, remaining];
 }
 
-/** The responses are views into `bytes`. @throws {DecodeError} */
+/**
+ * The responses are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeBatchResponse(bytes: Uint8Array): BatchCallResult[] {
   return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((response) => {
     if (response.ok) return { ok: true, bytes: response.ok };

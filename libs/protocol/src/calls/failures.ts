@@ -18,8 +18,9 @@ const UNAUTHENTICATED = 16;
 const NO_FIXED_TEXT = undefined;
 
 /**
- * The name, status code and text of each failure. Quorate's own clients decide by the name, which travels with the text. The texts are etcd's,
- * byte for byte, because etcd's clients recognise errors by comparing them (etcd: api/v3rpc/rpctypes/error.go).
+ * The name, status code and text of each failure. Quorate's own clients decide by the name, which travels
+ * with the text. The texts are etcd's, byte for byte, because etcd's clients recognise errors by comparing
+ * them (etcd: api/v3rpc/rpctypes/error.go).
  */
 export const FAILURES = {
   "key-not-provided": [INVALID_ARGUMENT, "etcdserver: key is not provided"],
@@ -127,7 +128,8 @@ export const FAILURES = {
   "not-leader": [FAILED_PRECONDITION, "etcdserver: not leader"],
   // The caller requires a leader, and none is known.
   "no-leader": [UNAVAILABLE, "etcdserver: no leader"],
-  // A former leader has rejected the write, and a later write of the same connection has overtaken it meanwhile.
+  // A former leader has rejected the write, and a later write of the same connection has overtaken it
+  // meanwhile.
   "leader-changed": [UNAVAILABLE, "etcdserver: leader changed"],
   // See write-sequence.ts. The client library sends the write again, unless it has abandoned it.
   "stale-write": [
@@ -142,14 +144,16 @@ export const FAILURES = {
   ],
   "timeout-connection-lost": [UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost"],
   "no-fanout": [UNAVAILABLE, NO_FIXED_TEXT],
-  // Go clients retry UNAVAILABLE silently. A client that requires a leader wants to see the failure, so it gets ABORTED.
+  // Go clients retry UNAVAILABLE silently. A client that requires a leader wants to see the failure, so it
+  // gets ABORTED.
   "no-fanout-told": [ABORTED, NO_FIXED_TEXT],
   stopped: [UNAVAILABLE, "etcdserver: server stopped"],
   "audit-log-behind": [
     UNAVAILABLE,
     "quorate: the audit log can't be written, so this member refuses the request",
   ],
-  // A client of etcd can't connect to a member that is down, and sees UNAVAILABLE. So it retries at another endpoint.
+  // A client of etcd can't connect to a member that is down, and sees UNAVAILABLE. So it retries at another
+  // endpoint.
   "member-unreachable": [UNAVAILABLE, "etcdserver: server stopped"],
   malformed: [INVALID_ARGUMENT, NO_FIXED_TEXT],
   "unsupported-content-type": [INVALID_ARGUMENT, NO_FIXED_TEXT],
@@ -181,7 +185,10 @@ const NAMES_BY_TEXT: ReadonlyMap<string | undefined, FailureName> = new Map([
   ),
 ]);
 
-/** Names the failure of a server that sends no names, such as etcd. Only a whole text counts, because other texts may quote a user's key. */
+/**
+ * Names the failure of a server that sends no names, such as etcd. Only a whole text counts, because other
+ * texts may quote a user's key.
+ */
 export function failureNameForText(text: string): FailureName | undefined {
   return NAMES_BY_TEXT.get(text);
 }

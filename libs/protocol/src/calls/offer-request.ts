@@ -1,4 +1,5 @@
-// An extra field on a range request, with which a queue's worker asks the leader for *offers*: jobs that no other worker is about to take. See proto/api/v1/offers.proto.
+// An extra field on a range request, with which a queue's worker asks the leader for *offers*: jobs that no
+// other worker is about to take. See proto/api/v1/offers.proto.
 import type { RangeRequest } from "@quorate/mvcc";
 import { decodeMessage, quorate } from "../encoding/messages";
 import { isLongRange } from "./range-pages";
@@ -26,7 +27,10 @@ export function hasOfferRequest(range: Uint8Array): boolean {
   return range[0] === OFFER_FIELD_TAG[0] && range[1] === OFFER_FIELD_TAG[1];
 }
 
-/** Returns whether a range is a request for offers that is short enough to be served as one. Such requests share batches, so a long range would delay those of other workers. */
+/**
+ * Returns whether a range is a request for offers that is short enough to be served as one. Such requests
+ * share batches, so a long range would delay those of other workers.
+ */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });

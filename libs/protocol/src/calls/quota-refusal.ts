@@ -27,7 +27,10 @@ export const QUOTA_UNITS = {
   watchers: "watchers",
 };
 
-/** Formats the error for an exceeded rate limit or watcher limit. `quotaErrorText` formats those for the limits that members enforce. */
+/**
+ * Formats the error for an exceeded rate limit or watcher limit. `quotaErrorText` formats those for the
+ * limits that members enforce.
+ */
 export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
   const { use, retryMs } = refusal;
   const addition = added > 1 ? `; the request would add ${added}` : "";
@@ -35,7 +38,10 @@ export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
   return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${addition}. ${advice}`;
 }
 
-/** Formats a limit, such as `prefix "/a/" has a limit of 5 keys`. The text is the same for all requests that one limit rejects. */
+/**
+ * Formats a limit, such as `prefix "/a/" has a limit of 5 keys`. The text is the same for all requests that
+ * one limit rejects.
+ */
 export function quotaLimitText(refusal: QuotaRefusal): string {
   return `${quotaSubjectText(refusal)} has a limit of ${refusal.limit} ${QUOTA_UNITS[refusal.name]}`;
 }
@@ -60,7 +66,11 @@ export function quotaDetails({ prefix, user, name, limit, use, retryMs }: QuotaR
   );
 }
 
-/** Reads {@link quotaDetails}. @returns `undefined` if there are none, or they can't be read. */
+/**
+ * Reads {@link quotaDetails}.
+ *
+ * @returns `undefined` if there are none, or they can't be read.
+ */
 export function parseQuotaDetails(details: string | undefined): QuotaRefusal | undefined {
   if (details === undefined || details === "") return undefined;
   try {
@@ -73,7 +83,10 @@ export function parseQuotaDetails(details: string | undefined): QuotaRefusal | u
   }
 }
 
-/** Formats a quota's subject as `prefix "/a/"` or `user "ann"`. The text is ASCII, because it is sent in headers. */
+/**
+ * Formats a quota's subject as `prefix "/a/"` or `user "ann"`. The text is ASCII, because it is sent in
+ * headers.
+ */
 export function quotaSubjectText({ prefix, user }: QuotaSubject): string {
   const name = binaryString(user === "" ? prefix : utf8(user)).replace(
     /[^ -~]|["\\]/g,

@@ -23,8 +23,8 @@ const MORE = tag(3, VARINT);
 const COUNT = tag(4, VARINT);
 
 /**
- * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order header,
- * `kvs`, `more`, `count`.
+ * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order
+ * header, `kvs`, `more`, `count`.
  *
  * @throws {DecodeError} It isn't such a response.
  */
@@ -95,8 +95,8 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
 }
 
 /**
- * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own nodes,
- * which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
+ * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own
+ * nodes, which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
  */
 export function decodeHeaderRevision(response: Uint8Array): number {
   if (response[0] !== HEADER) return 0;
@@ -105,7 +105,10 @@ export function decodeHeaderRevision(response: Uint8Array): number {
   return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
 }
 
-/** The largest limit of a range that counts as short. Reading that many keys takes less time than the request itself. */
+/**
+ * The largest limit of a range that counts as short. Reading that many keys takes less time than the request
+ * itself.
+ */
 const SHORT_RANGE_KEYS_MAX = 100;
 
 type RangeFilter = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";

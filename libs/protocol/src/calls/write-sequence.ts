@@ -1,9 +1,14 @@
 /**
  * Fences the writes that a client has abandoned, so that they can't undo its later ones.
  *
- * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a client gives each message of writes a sequence number, and each message also carries the highest number that the client has abandoned. The leader remembers that number, and rejects all messages up to it.
+ * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a
+ * client gives each message of writes a sequence number, and each message also carries the highest number
+ * that the client has abandoned. The leader remembers that number, and rejects all messages up to it.
  *
- * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they could never be deleted. Instead each message names the *epoch* of the leader's table, and is valid only in it. A new leader starts a new epoch, and so does a leader whose table is full. A client learns the epoch from a rejection, and resends only those writes that it still waits for.
+ * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they
+ * could never be deleted. Instead each message names the *epoch* of the leader's table, and is valid only in
+ * it. A new leader starts a new epoch, and so does a leader whose table is full. A client learns the epoch
+ * from a rejection, and resends only those writes that it still waits for.
  */
 
 export interface WriteSequence {
@@ -20,7 +25,10 @@ export interface WriteSequence {
 }
 
 export const WRITE_SEQUENCE_HEADER = "Quorate-Write";
-/** A client's initial epoch. No leader has it, so the first write is rejected, and the rejection carries the right one. */
+/**
+ * A client's initial epoch. No leader has it, so the first write is rejected, and the rejection carries the
+ * right one.
+ */
 export const NO_EPOCH = "0";
 
 const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;

@@ -1,7 +1,7 @@
 import { messageOf } from "@quorate/base";
 /**
- * The bytes are not a valid encoding of the expected message. The sender made the mistake, so the receiver must not
- * stop.
+ * The bytes are not a valid encoding of the expected message. The sender made the mistake, so the receiver
+ * must not stop.
  */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";

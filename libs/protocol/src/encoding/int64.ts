@@ -7,15 +7,15 @@ export type WireInt64 = number | Long;
 
 const TWO_TO_32 = 0x1_0000_0000;
 
-// One 64-bit cell, seen as an integer and as its two halves. Shifting bigints instead would allocate one per step. The
-// low half comes first, because all platforms of Node are little endian.
+// One 64-bit cell, seen as an integer and as its two halves. Shifting bigints instead would allocate one per
+// step. The low half comes first, because all platforms of Node are little endian.
 const halves = new Int32Array(2);
 const signedCell = new BigInt64Array(halves.buffer);
 const unsignedCell = new BigUint64Array(halves.buffer);
 
 /**
- * Converts a signed 64-bit field to a number. Larger values become the nearest safe integer. This keeps their order
- * relative to all values that can occur, which matters because clients may send any int64.
+ * Converts a signed 64-bit field to a number. Larger values become the nearest safe integer. This keeps their
+ * order relative to all values that can occur, which matters because clients may send any int64.
  */
 export function saturatingNumber(value: WireInt64): number {
   if (typeof value === "number") return clamp(value);
@@ -25,7 +25,9 @@ export function saturatingNumber(value: WireInt64): number {
 }
 
 /**
- * Converts an unsigned 64-bit counter to a number. @throws {DecodeError} It is above 2^53-1, which no correct sender
+ * Converts an unsigned 64-bit counter to a number.
+ *
+ * @throws {DecodeError} It is above 2^53-1, which no correct sender
  * reaches.
  */
 export function toSafeCounter(value: WireInt64 | null | undefined, field: string): number {

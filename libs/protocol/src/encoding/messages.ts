@@ -6,8 +6,8 @@ import { recycleWriters } from "./recycled-writer";
 export { authpb, etcdserverpb, grpc, mvccpb, quorate, v3electionpb, v3lockpb } from "../../gen/protocol";
 
 /**
- * The maximum nesting of messages. The default of protobufjs is 100, but etcd accepts transactions that are 128 deep
- * (each level uses up at least one of the allowed operations), and each level is two messages.
+ * The maximum nesting of messages. The default of protobufjs is 100, but etcd accepts transactions that are
+ * 128 deep (each level uses up at least one of the allowed operations), and each level is two messages.
  */
 export const NESTING_MAX = 512;
 

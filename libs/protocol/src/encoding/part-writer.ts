@@ -9,15 +9,18 @@ const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 
 /**
- * Encodes a message into parts of equal size. Parts never grow and are never copied, so a message of any size costs
- * one copy of its content. The length of a field must be known before its content is written.
+ * Encodes a message into parts of equal size. Parts never grow and are never copied, so a message of any size
+ * costs one copy of its content. The length of a field must be known before its content is written.
  */
 export class PartWriter {
   #part: Uint8Array = EMPTY;
   #used = 0;
   #fullParts: Uint8Array[] = [];
 
-  /** @param allocate Returns memory for a part. Not from a pool, because a part moves to another thread together with its memory. */
+  /**
+   * @param allocate Returns memory for a part. Not from a pool, because a part moves to another thread
+   *   together with its memory.
+   */
   constructor(
     private readonly partBytes: number,
     private readonly allocate: (bytes: number) => Uint8Array = Buffer.allocUnsafeSlow,

@@ -7,8 +7,9 @@ const EMPTY = new Uint8Array(0);
 let spareBuffer: Uint8Array | undefined;
 
 /**
- * A writer that reuses the buffer of the last one. The original writer starts with 128 bytes and doubles them, copying
- * everything each time. A batch of 300 KB left 1.5 MB of garbage, and collecting it took a seventh of a leader's time.
+ * A writer that reuses the buffer of the last one. The original writer starts with 128 bytes and doubles
+ * them, copying everything each time. A batch of 300 KB left 1.5 MB of garbage, and collecting it took a
+ * seventh of a leader's time.
  */
 export class RecycledWriter extends BufferWriter {
   constructor() {
@@ -18,7 +19,10 @@ export class RecycledWriter extends BufferWriter {
     spareBuffer = undefined; // another writer may start before this one finishes
   }
 
-  /** protobufjs calls this before it writes `bytes` more. Its own version computes a negative size from 1 GiB on. */
+  /**
+   * protobufjs calls this before it writes `bytes` more. Its own version computes a negative size from 1 GiB
+   * on.
+   */
   _reserve(bytes: number): void {
     const needed = this.pos + bytes;
     if (needed <= this.buf.length) return;

@@ -14,8 +14,8 @@ const TARGETS: Readonly<Record<string, keyof typeof CompareTarget>> = {
 };
 
 /**
- * Sets the target of a compare that only has a value. Without it, etcd takes `mod_revision: 5` for "the version is 0", which is true
- * for a key that doesn't exist.
+ * Sets the target of a compare that only has a value. Without it, etcd takes `mod_revision: 5` for "the
+ * version is 0", which is true for a key that doesn't exist.
  *
  * @param compare The fields that are given, by their names in the proto.
  * @param path The compare in the request.

@@ -5,16 +5,16 @@ import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
 import { decodeMessage } from "../encoding/messages";
 
 /**
- * The amount of encoded bytes that are converted at once, which takes a fraction of a millisecond. A single larger
- * value can't be divided.
+ * The amount of encoded bytes that are converted at once, which takes a fraction of a millisecond. A single
+ * larger value can't be divided.
  */
 const CHUNK_BYTES = 64 * 1024;
 
 const LENGTH_DELIMITED = 2;
 
 /**
- * Converts an encoded message to JSON in chunks, so that a text of any length can be created and sent step by step.
- * Joined together, the chunks are the JSON of `messageToJson`.
+ * Converts an encoded message to JSON in chunks, so that a text of any length can be created and sent step by
+ * step. Joined together, the chunks are the JSON of `messageToJson`.
  *
  * @param type Full name: `etcdserverpb.RangeResponse`.
  * @param bytes Encoded by our own nodes: all occurrences of a field are adjacent.
@@ -67,7 +67,8 @@ function* messageChunks(
       yield Buffer.from(name);
       yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.contentStart, run.end), options);
     } else {
-      // Converts a message that has only this field, and then removes the surrounding braces, or brackets for a list.
+      // Converts a message that has only this field, and then removes the surrounding braces, or brackets for
+      // a list.
       const text = JSON.stringify(decodeToJson(type, bytes.subarray(run.start, run.end), options));
       if (text === "{}") continue;
       const inner = field.repeated ? text.slice(1, -2) : text.slice(1, -1);

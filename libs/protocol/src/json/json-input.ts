@@ -13,9 +13,9 @@ type MessageObject = Record<string, unknown>;
 
 export interface JsonInputOptions {
   /**
-   * True: mistakes that etcd ignores are refused, because they change what a request does. These are unknown fields, plain
-   * text in place of base64 as far as it can be told, and a compare whose value doesn't belong to its target. A compare
-   * without a target gets the one of its value.
+   * True: mistakes that etcd ignores are refused, because they change what a request does. These are unknown
+   * fields, plain text in place of base64 as far as it can be told, and a compare whose value doesn't belong
+   * to its target. A compare without a target gets the one of its value.
    */
   readonly strict?: boolean;
   /** True: bytes are given as text, or as `{"base64":"AAE="}`. */
@@ -29,7 +29,11 @@ interface JsonLocation {
   readonly depth: number;
 }
 
-/** Converts `json` to a message object that reflection can encode. @throws {JsonMappingError} */
+/**
+ * Converts `json` to a message object that reflection can encode.
+ *
+ * @throws {JsonMappingError}
+ */
 export function jsonToMessage(type: Type, json: JsonValue, options: JsonInputOptions = {}): MessageObject {
   return readMessage(type, json, { options, path: "", depth: 0 });
 }
@@ -69,7 +73,8 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
 }
 
 /**
- * Returns the fields of a JSON object, with Go's oneof wrappers removed. Go programs that print etcd's structs, and `etcdctl -w json`, show the chosen member of a oneof one level deeper:
+ * Returns the fields of a JSON object, with Go's oneof wrappers removed. Go programs that print etcd's
+ * structs, and `etcdctl -w json`, show the chosen member of a oneof one level deeper:
  * `{"Request":{"request_put":{}}}`.
  */
 function unwrapOneofs(type: Type, json: { [name: string]: JsonValue }): [string, JsonValue][] {
@@ -175,7 +180,8 @@ function readText(json: JsonValue, path: string): Uint8Array {
 function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   if (typeof json !== "string") throw mismatch(path, "bytes in base64", json);
   const bytes = Buffer.from(json, "base64"); // accepts both alphabets, and skips what it can't read
-  // Most encoders write the standard form. Encoding again proves that, in a fraction of the time that the patterns below take.
+  // Most encoders write the standard form. Encoding again proves that, in a fraction of the time that the
+  // patterns below take.
   if (bytes.toString("base64") === json) return bytes;
   const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
   const digits = text.replace(/={1,2}$/, "");
@@ -189,8 +195,8 @@ function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
 }
 
 /**
- * True if base64 without padding is more likely a word such as `foo` or `jobs/7`. An encoder sets the unused bits of the last
- * letter to 0. And bytes that are no text hardly ever become lower-case letters only.
+ * True if base64 without padding is more likely a word such as `foo` or `jobs/7`. An encoder sets the unused
+ * bits of the last letter to 0. And bytes that are no text hardly ever become lower-case letters only.
  */
 function isPlainText(digits: string, bytes: Buffer): boolean {
   const url = bytes.toString("base64url");

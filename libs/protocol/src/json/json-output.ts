@@ -5,7 +5,10 @@ import type Long from "long";
 import { signedId, unsignedId } from "../encoding/int64";
 
 export interface JsonOutputOptions {
-  /** True: bytes become text, or `{"base64":"AAE="}` if they aren't UTF-8. Otherwise they become base64, as in etcd. */
+  /**
+   * True: bytes become text, or `{"base64":"AAE="}` if they aren't UTF-8. Otherwise they become base64, as in
+   * etcd.
+   */
   readonly text?: boolean;
 }
 
@@ -44,7 +47,10 @@ function valueToJson(field: Field, value: unknown, options: JsonOutputOptions): 
   return typeof value === "object" ? formatLong(value as Long) : (value as JsonValue);
 }
 
-/** Formats a 64-bit integer in decimal. `Long.toString` is slow because it divides repeatedly, and each response has two ids that use all 64 bits. */
+/**
+ * Formats a 64-bit integer in decimal. `Long.toString` is slow because it divides repeatedly, and each
+ * response has two ids that use all 64 bits.
+ */
 function formatLong(value: Long): string {
   if (value.high === 0) return `${value.low >>> 0}`;
   return `${value.unsigned ? unsignedId(value) : signedId(value)}`;

@@ -16,8 +16,8 @@ export function findMessageType(name: string): Type {
 }
 
 /**
- * Returns the fields of a message by each name that JSON input may use: the proto's name and lowerCamelCase. Members of a
- * oneof also have their name in Go.
+ * Returns the fields of a message by each name that JSON input may use: the proto's name and lowerCamelCase.
+ * Members of a oneof also have their name in Go.
  */
 export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
   let fields = fieldsByType.get(type);
@@ -34,7 +34,9 @@ export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
   return fields;
 }
 
-/** Returns the names that the oneofs of a message have in Go, such as `Request` in a transaction's operation. */
+/**
+ * Returns the names that the oneofs of a message have in Go, such as `Request` in a transaction's operation.
+ */
 export function goOneofsOf(type: Type): ReadonlySet<string> {
   let names = oneofsByType.get(type);
   if (names === undefined) {
@@ -46,8 +48,8 @@ export function goOneofsOf(type: Type): ReadonlySet<string> {
 }
 
 /**
- * True if the proto declares this field in a oneof. protobufjs also creates a oneof for each `optional` field; those
- * don't count.
+ * True if the proto declares this field in a oneof. protobufjs also creates a oneof for each `optional`
+ * field; those don't count.
  */
 export function isOneofMember(field: Field): boolean {
   return field.partOf !== null && !field.partOf.isProto3Optional;

@@ -299,7 +299,8 @@ describe("parseJson", () => {
     const started = performance.now();
     const json = parseJson(`{"limit":${"9".repeat(1_000_000)}}`);
     expect(() => rangeFrom(json)).toThrow("limit: expected an integer");
-    expect(performance.now() - started).toBeLessThan(500); // a bigint with so many digits takes several times as long
+    // A bigint with so many digits takes several times as long.
+    expect(performance.now() - started).toBeLessThan(500);
   });
 });
 

@@ -4,12 +4,13 @@ import { findMessageType, type JsonValue } from "./json-schema";
 import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
 import { jsonToMessage, type JsonInputOptions } from "./json-input";
 
-// The JSON mapping of proto3 as in etcd's HTTP gateway: names as in the protos, 64-bit integers as strings, bytes in
-// base64, enums by name. It is slower than protobuf, because it uses reflection instead of generated code.
+// The JSON mapping of proto3 as in etcd's HTTP gateway: names as in the protos, 64-bit integers as strings,
+// bytes in base64, enums by name. It is slower than protobuf, because it uses reflection instead of generated
+// code.
 
 /**
- * The maximum nesting of objects and lists. A transaction at {@link NESTING_MAX} needs 768 levels. Code that walks
- * over JSON recurses once per level, and a few thousand levels would overflow the stack.
+ * The maximum nesting of objects and lists. A transaction at {@link NESTING_MAX} needs 768 levels. Code that
+ * walks over JSON recurses once per level, and a few thousand levels would overflow the stack.
  */
 export const JSON_NESTING_MAX = 1024;
 
@@ -19,8 +20,10 @@ export class TooManyEntriesError extends SyntaxError {}
 /**
  * `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
  *
- * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as many fields.
- * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries or layouts.
+ * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as
+ *   many fields.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many
+ *   entries or layouts.
  */
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
   const { hasLongNumber } = scan(text, entriesMax);
@@ -38,8 +41,8 @@ export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValu
 export type { JsonInputOptions, JsonOutputOptions };
 
 /**
- * Encodes the message that `json` describes. `null` means a missing field. Names may also be in lowerCamelCase. Unknown
- * fields are ignored unless `options` say otherwise.
+ * Encodes the message that `json` describes. `null` means a missing field. Names may also be in
+ * lowerCamelCase. Unknown fields are ignored unless `options` say otherwise.
  *
  * @param type Full name: `etcdserverpb.RangeRequest`.
  * @param json From {@link parseJson}.
@@ -51,7 +54,8 @@ export function messageFromJson(type: string, json: JsonValue, options?: JsonInp
 }
 
 /**
- * Converts an encoded message to JSON. Zero and empty fields are omitted, except the chosen member of a oneof.
+ * Converts an encoded message to JSON. Zero and empty fields are omitted, except the chosen member of a
+ * oneof.
  *
  * @param type Full name: `etcdserverpb.RangeResponse`.
  * @throws {DecodeError} `bytes` is malformed.
@@ -65,16 +69,27 @@ export function messageToJson(
   return decodedMessageToJson(schema, decodeMessage(type, schema, bytes), options);
 }
 
-/** How many object fields are allowed for each list entry. An operation of a transaction usually has three or four. */
+/**
+ * How many object fields are allowed for each list entry. An operation of a transaction usually has three or
+ * four.
+ */
 const FIELDS_PER_ENTRY = 5;
-/** The most distinct object layouts in one text. V8 creates a hidden class for each new sequence of field names, which takes about fifty times the bytes of the name. So one object with many fields, or many objects with different ones, cost far more than a large transaction, whose objects repeat a few layouts. */
+/**
+ * The most distinct object layouts in one text. V8 creates a hidden class for each new sequence of field
+ * names, which takes about fifty times the bytes of the name. So one object with many fields, or many objects
+ * with different ones, cost far more than a large transaction, whose objects repeat a few layouts.
+ */
 const LAYOUTS_MAX = 16_384;
 /** The seed of the layout hashes. It is random, so that no client can choose names that collide. */
 const HASH_SEED = (Math.random() * 2 ** 32) | 0;
 /** The number of digits of 2^53. */
 const LONG_NUMBER_DIGITS = 16;
 
-/** Checks the limits before anything is built. It doesn't check that the text is JSON. @throws {SyntaxError} */
+/**
+ * Checks the limits before anything is built. It doesn't check that the text is JSON.
+ *
+ * @throws {SyntaxError}
+ */
 function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
   const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
   const openBrackets: number[] = [];
@@ -115,7 +130,10 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
   return { hasLongNumber };
 }
 
-/** Returns the position of the quote that ends the string which begins at `start`, or the length of the text if there is none. */
+/**
+ * Returns the position of the quote that ends the string which begins at `start`, or the length of the text
+ * if there is none.
+ */
 function endOfString(text: string, start: number): number {
   for (let index = text.indexOf('"', start + 1); index >= 0; index = text.indexOf('"', index + 1)) {
     let backslashes = 0;
@@ -144,7 +162,11 @@ const CLOSE_OBJECT = 0x7d;
 const OPEN_LIST = 0x5b;
 const CLOSE_LIST = 0x5d;
 
-/** A reviver that turns integers beyond 2^53 into bigints. Node passes the original digits in `context` (ECMAScript's "JSON.parse source text access"). Numbers with more than 20 digits fit into no field and are not converted: a bigint of a million digits takes seconds. */
+/**
+ * A reviver that turns integers beyond 2^53 into bigints. Node passes the original digits in `context`
+ * (ECMAScript's "JSON.parse source text access"). Numbers with more than 20 digits fit into no field and are
+ * not converted: a bigint of a million digits takes seconds.
+ */
 function keepExact(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
   if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
   return context?.source !== undefined && INTEGER_64.test(context.source) ? BigInt(context.source) : value;

@@ -1,11 +1,18 @@
 import { Reader } from "protobufjs/minimal";
 import { BYTES, NESTING_MAX } from "../encoding/messages";
 
-// An entry of a list may take two bytes in a request, and a hundred times as much once it is decoded. So entries are counted first.
+// An entry of a list may take two bytes in a request, and a hundred times as much once it is decoded. So
+// entries are counted first.
 
-/** The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far fewer. */
+/**
+ * The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far
+ * fewer.
+ */
 export const LIST_ENTRIES_MAX = 65_536;
-/** The factor by which a message with many requests may exceed the limit of one: a batch of calls, or the commands of a watch stream. */
+/**
+ * The factor by which a message with many requests may exceed the limit of one: a batch of calls, or the
+ * commands of a watch stream.
+ */
 export const BATCH_ENTRIES_FACTOR = 4;
 
 /** Returns the limit for one request, with room for a transaction whose three lists are full. */
@@ -16,7 +23,10 @@ export function listEntriesMax(txnOpsMax: number): number {
 /** The fields of a message that are lists or contain lists, by their numbers. */
 export interface ListFields {
   [field: number]: {
-    /** How many entries each occurrence of the field counts as, or 0 if it is no list. `packed` means that one occurrence may hold many numbers. */
+    /**
+     * How many entries each occurrence of the field counts as, or 0 if it is no list. `packed` means that one
+     * occurrence may hold many numbers.
+     */
     readonly entries: number | "packed";
     readonly inner?: ListFields;
   };
@@ -36,7 +46,10 @@ export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
   "quorate.api.v1.RevisionTimesRequest": { 1: PACKED },
 };
 
-/** The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an entry of a transaction. */
+/**
+ * The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an
+ * entry of a transaction.
+ */
 export const BATCH_LISTS: ListFields = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
 
 /** The list fields of both WatchOpen and WatchControl. */
@@ -44,7 +57,10 @@ export const WATCH_COMMAND_LISTS: ListFields = {
   4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED } } } },
 };
 
-/** True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far as it can be read. */
+/**
+ * True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far
+ * as it can be read.
+ */
 export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: number): boolean {
   // A message counts as at most 6 entries per byte, so a short one needs no scan.
   if (message.length * 6 <= max) return false;

@@ -5,8 +5,8 @@ const QUOTA_ERROR_PATTERN =
   /^quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /**
- * Parses the quota error of a server of 0.4.0, which sends the fields only inside its text. During an upgrade, programs must still get a
- * `QuotaError` and wait for a rate.
+ * Parses the quota error of a server of 0.4.0, which sends the fields only inside its text. During an
+ * upgrade, programs must still get a `QuotaError` and wait for a rate.
  *
  * @returns `undefined` for the text of another error.
  */

@@ -1,7 +1,8 @@
 import type { AnyNestedObject, IMethod, INamespace, IService, IType } from "protobufjs/light";
 import { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb } from "../encoding/messages";
 
-// Every gateway calls these functions at its start. They read the plain JSON description of the protos, because reflection would take a megabyte.
+// Every gateway calls these functions at its start. They read the plain JSON description of the protos,
+// because reflection would take a megabyte.
 
 // `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
@@ -18,8 +19,8 @@ export interface RpcSchema {
 /**
  * Returns the request and response types of a method.
  *
- * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not from a
- *   client.
+ * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not
+ *   from a client.
  * @throws {Error} There is no such service or method.
  */
 export function rpcSchemaOf(name: string): RpcSchema {
@@ -36,7 +37,8 @@ export function rpcSchemaOf(name: string): RpcSchema {
 }
 
 /**
- * Returns the names of the fields of these messages and of all messages in them, by the message's name without its package.
+ * Returns the names of the fields of these messages and of all messages in them, by the message's name
+ * without its package.
  *
  * @param types Full names: `etcdserverpb.RangeRequest`.
  */
@@ -54,7 +56,11 @@ export function fieldsByMessage(types: readonly string[]): Readonly<Record<strin
   return fieldsByName;
 }
 
-/** True if the first field of this message is etcd's `ResponseHeader`. @param fullName From {@link rpcSchemaOf}. */
+/**
+ * True if the first field of this message is etcd's `ResponseHeader`.
+ *
+ * @param fullName From {@link rpcSchemaOf}.
+ */
 export function beginsWithHeader(fullName: string): boolean {
   return Object.values((findDeclaration(fullName) as IType).fields).some(
     ({ id, type }) => id === 1 && resolveTypeName(type, fullName) === "etcdserverpb.ResponseHeader",
@@ -93,7 +99,10 @@ function resolveTypeName(type: string, scope: string): string | undefined {
 export interface DeclaredRpc extends RpcSchema {
   /** `etcdserverpb.KV/Range`, as in the path of a gRPC call. */
   readonly name: string;
-  /** Paths for `POST` with JSON, from the option `google.api.http`. Empty if the operation is not served over HTTP. */
+  /**
+   * Paths for `POST` with JSON, from the option `google.api.http`. Empty if the operation is not served over
+   * HTTP.
+   */
   readonly httpPaths: readonly string[];
 }
 
@@ -104,7 +113,10 @@ interface HttpRule {
   readonly additional_bindings?: HttpRule | readonly HttpRule[];
 }
 
-/** Returns all operations in the order of the proto files. It walks the whole description: call it at start only. */
+/**
+ * Returns all operations in the order of the proto files. It walks the whole description: call it at start
+ * only.
+ */
 export function declaredRpcs(): readonly DeclaredRpc[] {
   return findServices(description, []).flatMap(([service, { methods }]) =>
     Object.entries(methods).map(([method, declared]) => {

@@ -125,7 +125,8 @@ const OPERATION_TABLE = {
     rate: "outside-quotas",
   },
 
-  // Brokers let clients call these as they do those of `auth`: the cluster itself lets only root change quotas.
+  // Brokers let clients call these as they do those of `auth`: the cluster itself lets only root change
+  // quotas.
   "quorate.api.v1.Quotas/QuotaSet": {
     permission: "root",
     audit: "admin",
@@ -178,7 +179,8 @@ const OPERATION_TABLE = {
   },
   "v3electionpb.Election/Resign": { permission: "recipe", audit: "write", rate: "outside-quotas" },
 
-  // Some check more than this permission. Their subjects are in a group that the permissions of brokers already have.
+  // Some check more than this permission. Their subjects are in a group that the permissions of brokers
+  // already have.
   "quorate.api.v1.Inspection/Overview": {
     permission: "health",
     audit: "read",
@@ -201,8 +203,8 @@ const OPERATION_TABLE = {
 export type OperationName = keyof typeof OPERATION_TABLE;
 
 /**
- * All operations. The routes of gRPC, HTTP/JSON and NATS, the brokers' permissions, the audit log, the limits, the metrics, the command
- * line and docs/reference/api.md follow from this table.
+ * All operations. The routes of gRPC, HTTP/JSON and NATS, the brokers' permissions, the audit log, the
+ * limits, the metrics, the command line and docs/reference/api.md follow from this table.
  */
 export const OPERATIONS: Readonly<Record<OperationName, Operation>> = OPERATION_TABLE;
 
@@ -215,7 +217,10 @@ export function findOperation(name: string): Operation | undefined {
   return Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name as OperationName] : undefined;
 }
 
-/** Returns the end of an operation's subject, after `quorate.<cluster>.`; `undefined` if it is not served over NATS. */
+/**
+ * Returns the end of an operation's subject, after `quorate.<cluster>.`; `undefined` if it is not served over
+ * NATS.
+ */
 export function natsSubjectOf(name: OperationName): NatsSubject | undefined {
   const { subject } = OPERATIONS[name];
   if (subject !== undefined) return subject === "none" ? undefined : subject;

@@ -1,4 +1,7 @@
-/** Returns an operation's span name: `kv.delete-range` for `etcdserverpb.KV/DeleteRange`, and `lease.grant` for `LeaseGrant`. */
+/**
+ * Returns an operation's span name: `kv.delete-range` for `etcdserverpb.KV/DeleteRange`, and `lease.grant`
+ * for `LeaseGrant`.
+ */
 export function spanNameOf(operation: string): string {
   const [service = "", method = ""] = operation.slice(operation.lastIndexOf(".") + 1).split("/");
   const group = service.replace(/s$/, "");

@@ -5,7 +5,8 @@ import { decodeMessage, mvccpb } from "../encoding/messages";
 import type { PublicSubjects } from "./public-subjects";
 
 /**
- * The headers of a message on an event subject. Numbers are decimal; a lease id is hexadecimal, as etcdctl shows it.
+ * The headers of a message on an event subject. Numbers are decimal; a lease id is hexadecimal, as etcdctl
+ * shows it.
  */
 export const EVENT_HEADERS = {
   /** The revision of the change. */
@@ -20,7 +21,9 @@ export const EVENT_HEADERS = {
   valueBytes: "Quorate-Value-Bytes",
 } as const;
 
-/** Larger values are left out. The transport would split them, and a plain subscriber couldn't join the parts. */
+/**
+ * Larger values are left out. The transport would split them, and a plain subscriber couldn't join the parts.
+ */
 export const EVENT_VALUE_BYTES_MAX = 512 * 1024;
 
 /** A change as a message for plain subscribers of event subjects. */

@@ -2,8 +2,8 @@ import { binaryString, binaryStringToBytes, equalBytes, utf8 } from "@quorate/ba
 import type { PublicSubjects } from "./public-subjects";
 
 /**
- * A prefix of keys whose changes are published, as an operator writes it. It ends with a slash, because a permission of the broker
- * can't end inside a token. The bound on its length keeps its subject short enough.
+ * A prefix of keys whose changes are published, as an operator writes it. It ends with a slash, because a
+ * permission of the broker can't end inside a token. The bound on its length keeps its subject short enough.
  */
 export const EVENT_PREFIX = /(?:[^%,]|%[0-9a-fA-F]{2}){0,200}\//;
 
@@ -36,7 +36,10 @@ export function keyEventsSubject(subjects: PublicSubjects, key: Uint8Array): str
   return put && `${start}*${put.slice(`${start}put`.length)}`;
 }
 
-/** Returns the subject that matches the changes of all keys that begin with `prefix`, which ends with a slash, and of no other. */
+/**
+ * Returns the subject that matches the changes of all keys that begin with `prefix`, which ends with a slash,
+ * and of no other.
+ */
 export function prefixEventsSubject(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
   const parentSubject = keyEventsSubject(subjects, prefix.subarray(0, -1));
   return parentSubject && `${parentSubject}.>`;

@@ -22,21 +22,30 @@ export const SERVICE_NAME = {
   backup: "quorate-backup",
 } as const;
 
-/** A login sends this in place of a token to ask for a limited token while there is no leader. That token is valid only for reading the members' health. */
+/**
+ * A login sends this in place of a token to ask for a limited token while there is no leader. That token is
+ * valid only for reading the members' health.
+ */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/** The broker's user for clients without credentials. Only a broker that isolates such clients lets them use this user's inbox, so no other broker of the cluster receives what is sent there. */
+/**
+ * The broker's user for clients without credentials. Only a broker that isolates such clients lets them use
+ * this user's inbox, so no other broker of the cluster receives what is sent there.
+ */
 export const ANONYMOUS_USER = "anonymous";
 
-/** The suffix of a broker's `server_name` which declares that no client can read another's messages there, or that all clients are trusted. */
+/**
+ * The suffix of a broker's `server_name` which declares that no client can read another's messages there, or
+ * that all clients are trusted.
+ */
 export const PRIVATE_BROKER_SUFFIX = "-private";
 
 /**
- * The longest event subject, in characters. By default the broker limits a whole protocol line to 4096 bytes, and
- * closes the connection after a longer one.
+ * The longest event subject, in characters. By default the broker limits a whole protocol line to 4096 bytes,
+ * and closes the connection after a longer one.
  */
 export const EVENT_SUBJECT_CHARACTERS_MAX = 2048;
 
@@ -60,7 +69,10 @@ export class PublicSubjects {
     this.auditSearch = `${this.#public}.audit.search`;
   }
 
-  /** The subject on which applications send control messages to the fan-out `source`, about the streams that it serves. */
+  /**
+   * The subject on which applications send control messages to the fan-out `source`, about the streams that
+   * it serves.
+   */
   watchStream(source: bigint): string {
     return this.api("watch", `stream.${hexId(source)}`);
   }
@@ -71,10 +83,10 @@ export class PublicSubjects {
   }
 
   /**
-   * The subject for changes of `key`, for plain subscribers. The parts of the key between slashes become tokens:
-   * `/jobs/7` becomes `….put.%.jobs.7`, and `….put.%.jobs.>` matches all jobs. Letters, digits, `_` and `-` stay.
-   * Other bytes become `%` and two hex digits, and an empty part becomes a lone `%`. So two keys never share a
-   * subject.
+   * The subject for changes of `key`, for plain subscribers. The parts of the key between slashes become
+   * tokens: `/jobs/7` becomes `….put.%.jobs.7`, and `….put.%.jobs.>` matches all jobs. Letters, digits, `_`
+   * and `-` stay. Other bytes become `%` and two hex digits, and an empty part becomes a lone `%`. So two
+   * keys never share a subject.
    *
    * @returns `undefined` if the subject would be longer than {@link EVENT_SUBJECT_CHARACTERS_MAX}.
    */

@@ -6,7 +6,10 @@ import { ANONYMOUS_USER } from "./public-subjects";
 export const SERVICE_HEADER = "Quorate-Service";
 export const SERVICE_CHARACTERS_MAX = 64;
 
-/** Matches characters that could corrupt a terminal, the web UI or a metric, or imitate one of our own names, such as `(other)`. */
+/**
+ * Matches characters that could corrupt a terminal, the web UI or a metric, or imitate one of our own names,
+ * such as `(other)`.
+ */
 const UNSAFE_CHARACTERS = /[^\p{L}\p{M}\p{N} ._:/@+-]/gu;
 
 /** Returns the name as it is shown, or `undefined` for an empty one. */
@@ -56,10 +59,17 @@ export interface Sender {
 }
 
 const USER_PREFIX = "user ";
-/** Matches the inbox of a NATS client that has a user at the broker, see {@link callerFromReplySubject}. Other inboxes end with a random name. */
+/**
+ * Matches the inbox of a NATS client that has a user at the broker, see {@link callerFromReplySubject}. Other
+ * inboxes end with a random name.
+ */
 const USERS_INBOX = /^quorate\.[^.]+\.inbox\.[^.]+$/;
 
-/** Returns a sender's flow in the fair queues. A client is identified by its user, else by the name in its certificate, else by its host, so that opening more connections gains nothing. Anybody can claim the name of a service, so a name counts only as much as a connection. */
+/**
+ * Returns a sender's flow in the fair queues. A client is identified by its user, else by the name in its
+ * certificate, else by its host, so that opening more connections gains nothing. Anybody can claim the name
+ * of a service, so a name counts only as much as a connection.
+ */
 export function flowOfSender({ caller, certifiedName, address = "", service }: Sender): FlowKey {
   const user = caller?.user || certifiedName;
   if (user !== undefined) return [USER_PREFIX + user, address];
@@ -71,17 +81,27 @@ export function isUser(client: string): boolean {
   return client.startsWith(USER_PREFIX);
 }
 
-/** Returns the host of a sender's address. The broker reports no host, so a NATS client is identified by its user at the broker instead, and those without one all count as one host. */
+/**
+ * Returns the host of a sender's address. The broker reports no host, so a NATS client is identified by its
+ * user at the broker instead, and those without one all count as one host.
+ */
 export function hostOf(address: string): string {
   const portAt = address.lastIndexOf(":");
   if (portAt >= 0) return address.slice(0, portAt);
   return address.includes(".") && !USERS_INBOX.test(address) ? "nats" : address;
 }
 
-/** How many characters of an inbox's random name are shown, which is enough to distinguish connections. The names that NATS clients generate have 22. */
+/**
+ * How many characters of an inbox's random name are shown, which is enough to distinguish connections. The
+ * names that NATS clients generate have 22.
+ */
 const NAME_CHARACTERS = 8;
 
-/** Identifies a NATS caller by the part that all reply subjects of its connection share: the broker's user, or else the end of the inbox's name. Anyone who knows that whole name can read the responses, so logs and reports must not show it. */
+/**
+ * Identifies a NATS caller by the part that all reply subjects of its connection share: the broker's user, or
+ * else the end of the inbox's name. Anyone who knows that whole name can read the responses, so logs and
+ * reports must not show it.
+ */
 export function callerFromReplySubject(reply: string): string {
   const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);
   if (root !== "quorate" || group !== "inbox" || name === "")

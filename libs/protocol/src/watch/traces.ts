@@ -1,4 +1,5 @@
-// The trace of a sampled write goes with its log entry to every member, and with its revision to the watchers.
+// The trace of a sampled write goes with its log entry to every member, and with its revision to the
+// watchers.
 import { concatBytes } from "@quorate/base";
 import { Reader } from "protobufjs/minimal";
 import { tryDecode } from "../encoding/errors";
@@ -14,7 +15,10 @@ export interface CommandTrace {
 /** W3C trace contexts, by the revision that their write has made. */
 export type RevisionTraces = ReadonlyMap<number, string>;
 
-/** Returns the payload of an entry with these traces. They come first, so that one byte tells whether there are any. */
+/**
+ * Returns the payload of an entry with these traces. They come first, so that one byte tells whether there
+ * are any.
+ */
 export function withTraces(batch: Uint8Array, traces: readonly CommandTrace[]): Uint8Array {
   return concatBytes([quorate.internal.v1.EntryTraces.encode({ traces: [...traces] }).finish(), batch]);
 }

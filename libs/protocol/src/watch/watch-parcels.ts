@@ -5,12 +5,16 @@ import { encodeWatchControl, encodeWatchDelivery, type WatchDeliveryMessage } fr
 export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/** The most unrelated memory that an unencoded delivery may keep alive. A small encoded one retains as much of Node's buffer pool. */
+/**
+ * The most unrelated memory that an unencoded delivery may keep alive. A small encoded one retains as much of
+ * Node's buffer pool.
+ */
 const RETAINED_BYTES_MAX = 64 * 1024;
 
 /**
- * Packs a delivery. Its events are views into batches of the feed or of the history, and would keep those in memory until the client reads.
- * So a delivery with a few events of large batches is encoded, which copies them.
+ * Packs a delivery. Its events are views into batches of the feed or of the history, and would keep those in
+ * memory until the client reads. So a delivery with a few events of large batches is encoded, which copies
+ * them.
  */
 export function packDelivery(message: WatchDeliveryMessage): Payload {
   return message.kind === "delivery" && extraRetainedBytes(message.delivery.items) > RETAINED_BYTES_MAX

@@ -31,9 +31,14 @@ export interface WatchOpen {
   readonly deliver: string;
   readonly windowBytes: number;
   readonly commands: readonly WatchCommand[];
-  /** True if the subscriber accepts a large revision in parts. Client libraries of the first release don't. */
+  /**
+   * True if the subscriber accepts a large revision in parts. Client libraries of the first release don't.
+   */
   readonly parts: boolean;
-  /** The flow of the fan-out's fair queue that the stream belongs to: the client, and its connection. Set by a gateway. */
+  /**
+   * The flow of the fan-out's fair queue that the stream belongs to: the client, and its connection. Set by a
+   * gateway.
+   */
   readonly share?: readonly [client: string, connection: string] | undefined;
 }
 
@@ -53,7 +58,9 @@ export interface WatchOrigin extends AuthStamp {
   readonly term: number;
   /** The nonce of the cluster's lineage. It distinguishes clusters with the same id. */
   readonly lineageMark?: number | undefined;
-  /** True if the fan-out has reached no leader for some seconds, so that the cluster may have newer events. */
+  /**
+   * True if the fan-out has reached no leader for some seconds, so that the cluster may have newer events.
+   */
   readonly isCutOff?: boolean | undefined;
 }
 
@@ -82,7 +89,11 @@ export function encodeWatchOpen(open: WatchOpen): Uint8Array {
   }).finish();
 }
 
-/** Keys are views into `bytes`. @throws {DecodeError} */
+/**
+ * Keys are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeWatchOpen(bytes: Uint8Array): WatchOpen {
   const message = decodeMessage("WatchOpen", wire.WatchOpen, bytes);
   return {
@@ -115,7 +126,11 @@ export function encodeWatchControl(control: WatchControl): Uint8Array {
   }).finish();
 }
 
-/** Keys are views into `bytes`. @throws {DecodeError} */
+/**
+ * Keys are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeWatchControl(bytes: Uint8Array): WatchControl {
   const message = decodeMessage("WatchControl", wire.WatchControl, bytes);
   return {
@@ -193,7 +208,11 @@ function eventsSize({ watchers, revision, next, nextSub = 0, events }: EventsIte
   );
 }
 
-/** Events are views into `bytes`. @throws {DecodeError} */
+/**
+ * Events are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
   const message = decodeMessage("WatchDelivery", wire.WatchDelivery, bytes);
   const source = unsignedId(message.source) as SourceId;

@@ -1,7 +1,9 @@
-// Reads the keys of jobs that earlier releases have added. Those wrote no key in `names`, no job's id into `ids`, and no time into `taken`.
-// So nothing leads from one such key to the next, and it is searched by the revision that they share.
+// Reads the keys of jobs that earlier releases have added. Those wrote no key in `names`, no job's id into
+// `ids`, and no time into `taken`. So nothing leads from one such key to the next, and it is searched by the
+// revision that they share.
 //
-// A queue has no moment of opening at which its keys could be rewritten. They stay as they are until their jobs end.
+// A queue has no moment of opening at which its keys could be rewritten. They stay as they are until their
+// jobs end.
 import type { QueueLayout } from "../queue-layout";
 import type { QueueStore, StoredKey } from "../queue-store";
 

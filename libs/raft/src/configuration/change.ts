@@ -2,9 +2,9 @@ import { pickWitnessKeys, type ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
 /**
- * A step from one configuration to the next. Most kinds change one member, so every old majority overlaps with every
- * new one (thesis §4.1). "replace" and "switch" exchange voters through a joint configuration (§4.3), which
- * "leave-joint" ends.
+ * A step from one configuration to the next. Most kinds change one member, so every old majority overlaps
+ * with every new one (thesis §4.1). "replace" and "switch" exchange voters through a joint configuration
+ * (§4.3), which "leave-joint" ends.
  */
 export type ConfigurationChange =
   | { readonly kind: "add-learner"; readonly member: MemberId }
@@ -47,9 +47,11 @@ export function isJoint(configuration: Configuration): boolean {
 }
 
 /**
- * Returns the configuration after `change`. The result is the same on every member and keeps the order of the lists. An error leaves the configuration as it was.
+ * Returns the configuration after `change`. The result is the same on every member and keeps the order of the
+ * lists. An error leaves the configuration as it was.
  *
- * @param witnessKey The key of a new witness object, for the voters after the change. Without one, new voters have no witness. A "switch" to the same voters only sets, renews or removes the witness object.
+ * @param witnessKey The key of a new witness object, for the voters after the change. Without one, new voters
+ *   have no witness. A "switch" to the same voters only sets, renews or removes the witness object.
  */
 export function changeConfiguration(
   configuration: Configuration,
@@ -124,8 +126,8 @@ function switchVoters({ incoming, learners }: Configuration, voters: readonly Me
 }
 
 /**
- * True if every quorum under `from` shares a member with every quorum under `to`. This holds if they share a voter set and its object.
- * Without a witness, it also holds if they differ by one voter.
+ * True if every quorum under `from` shares a member with every quorum under `to`. This holds if they share a
+ * voter set and its object. Without a witness, it also holds if they differ by one voter.
  */
 export function isSafeStep(from: Configuration, to: Configuration): boolean {
   if (!isJoint(from) && isJoint(to))

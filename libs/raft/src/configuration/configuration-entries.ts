@@ -1,12 +1,12 @@
 import type { Entry, LogIndex } from "../types";
 
 /**
- * The indexes of configuration entries in the log that are not applied yet. A configuration takes effect when its
- * entry is applied. So a member does not campaign while a *committed* one is unapplied (it might ask the wrong
- * voters), and a leader proposes no second one before the first is applied.
+ * The indexes of configuration entries in the log that are not applied yet. A configuration takes effect when
+ * its entry is applied. So a member does not campaign while a *committed* one is unapplied (it might ask the
+ * wrong voters), and a leader proposes no second one before the first is applied.
  *
- * After a restart, the type of older entries on disk is not known. Each of them counts as a configuration entry until
- * it is applied.
+ * After a restart, the type of older entries on disk is not known. Each of them counts as a configuration
+ * entry until it is applied.
  */
 export class ConfigurationEntries {
   /** The last index whose entry was not loaded at the start, so that its type is unknown. */
@@ -33,7 +33,9 @@ export class ConfigurationEntries {
     return this.#indexes.some((entryIndex) => entryIndex > this.#applied && entryIndex <= index);
   }
 
-  /** Returns the first configuration entry after `after` (the commit index) and up to `to`, applied or not. */
+  /**
+   * Returns the first configuration entry after `after` (the commit index) and up to `to`, applied or not.
+   */
   firstBetween(after: LogIndex, to: LogIndex): LogIndex | undefined {
     const next = (after + 1) as LogIndex;
     if (next <= Math.min(to, this.#unknownUpTo)) return next;

@@ -1,7 +1,10 @@
 import { logIndex, LoneMember, term } from "../../testing/lone-member";
 
 describe("a candidate with the latest term, after disks have gone back in time", () => {
-  /** Campaigns once. Member 2 grants the pre-vote, and knows the entry of this term at index 2 to be committed. */
+  /**
+   * Campaigns once. Member 2 grants the pre-vote, and knows the entry of this term at index 2 to be
+   * committed.
+   */
   function campaign(one: LoneMember, committedTerm: number): number {
     let ticks = 0;
     for (one.clear(); one.sent("pre-vote").length === 0; ticks += 1) one.tick();

@@ -6,7 +6,8 @@ import { countEntriesThatFit, entrySize } from "./entry-size";
 export class EntryCache {
   #entries: Entry[] = [];
   /**
-   * The number of evicted entries at the front of the array. They are removed in bulk, so eviction is O(1) amortised.
+   * The number of evicted entries at the front of the array. They are removed in bulk, so eviction is O(1)
+   * amortised.
    */
   #head = 0;
   #first: LogIndex;
@@ -45,7 +46,8 @@ export class EntryCache {
   }
 
   /**
-   * Returns the entries from `from` to `to`, both included. At least one entry, then as many as fit into `bytesMax`.
+   * Returns the entries from `from` to `to`, both included. At least one entry, then as many as fit into
+   * `bytesMax`.
    */
   slice(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
     const start = this.#head + from - this.#first;
@@ -56,8 +58,8 @@ export class EntryCache {
   }
 
   /**
-   * Removes everything from `index` on. If `index` is below the cache, the cache restarts empty after an entry with
-   * chain hash `chainBefore`.
+   * Removes everything from `index` on. If `index` is below the cache, the cache restarts empty after an
+   * entry with chain hash `chainBefore`.
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
     const keep = this.#head + Math.max(0, index - this.#first);

@@ -1,7 +1,8 @@
 import type { Entry } from "../types";
 
 /**
- * The size of an entry without its data: the object in memory, the header in a message. So even empty entries count.
+ * The size of an entry without its data: the object in memory, the header in a message. So even empty entries
+ * count.
  */
 const ENTRY_OVERHEAD_BYTES = 48;
 
@@ -11,7 +12,8 @@ export function entrySize(entry: Entry): number {
 }
 
 /**
- * Counts how many of `entries`, from position `start` and before `end`, fit into `bytesMax`. The first always does.
+ * Counts how many of `entries`, from position `start` and before `end`, fit into `bytesMax`. The first always
+ * does.
  */
 export function countEntriesThatFit(
   entries: readonly Entry[],

@@ -3,15 +3,16 @@ import type { Entry, LogIndex, Term } from "../types";
 import { countEntriesThatFit } from "./entry-size";
 
 /**
- * How many responses are kept. A reader uses its response when it arrives and needs at most one older one, so twice the
- * number of readers (followers and the applier) is enough. A dropped response only costs a second fetch.
+ * How many responses are kept. A reader uses its response when it arrives and needs at most one older one, so
+ * twice the number of readers (followers and the applier) is enough. A dropped response only costs a second
+ * fetch.
  */
 const RANGES_MAX = 16;
 
 /**
- * Entries read back from the log store because they are no longer cached: for followers that lag far behind, and for
- * the applier after a restart. A reader that finds nothing requests the entries here and tries again after a response
- * has come.
+ * Entries read back from the log store because they are no longer cached: for followers that lag far behind,
+ * and for the applier after a restart. A reader that finds nothing requests the entries here and tries again
+ * after a response has come.
  */
 export class FetchedRanges {
   readonly #bytesMax: number;
@@ -20,8 +21,8 @@ export class FetchedRanges {
   readonly #requested = new Map<LogIndex, LogIndex>();
   readonly #fetching = new Set<LogIndex>();
   /**
-   * Fetches that returned nothing. They are repeated only after a tick: otherwise a broken store would cause a busy
-   * loop.
+   * Fetches that returned nothing. They are repeated only after a tick: otherwise a broken store would cause
+   * a busy loop.
    */
   readonly #unreadable = new Set<LogIndex>();
 
@@ -58,8 +59,8 @@ export class FetchedRanges {
   }
 
   /**
-   * Stores a response. If the log was truncated during the read, the entries may be outdated: all from the first one
-   * whose term differs from `termAt` are dropped. (Entries with equal index and term are the same.)
+   * Stores a response. If the log was truncated during the read, the entries may be outdated: all from the
+   * first one whose term differs from `termAt` are dropped. (Entries with equal index and term are the same.)
    */
   receive(from: LogIndex, entries: readonly Entry[], termAt: (index: LogIndex) => Term | undefined): void {
     if (!this.#fetching.delete(from)) return;

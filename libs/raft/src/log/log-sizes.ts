@@ -9,7 +9,9 @@ interface Group {
   bytes: number;
 }
 
-/** The size of the log's newest part in bytes. Entries from before the start that were not loaded don't count. */
+/**
+ * The size of the log's newest part in bytes. Entries from before the start that were not loaded don't count.
+ */
 export class LogSizes {
   #groups: Group[] = [];
 
@@ -21,8 +23,8 @@ export class LogSizes {
   }
 
   /**
-   * A group that is cut in the middle keeps its full size. The result is too high for a while, so the log is kept a
-   * little shorter.
+   * A group that is cut in the middle keeps its full size. The result is too high for a while, so the log is
+   * kept a little shorter.
    */
   truncateFrom(index: LogIndex): void {
     while (this.#groups.length > 0 && this.#groups[this.#groups.length - 1]!.first >= index)
@@ -37,8 +39,8 @@ export class LogSizes {
   }
 
   /**
-   * The first index of the longest run of groups, up to the end of the log, whose size is at most `bytesMax`. 0 if all
-   * groups fit.
+   * The first index of the longest run of groups, up to the end of the log, whose size is at most `bytesMax`.
+   * 0 if all groups fit.
    */
   firstWithin(bytesMax: number): LogIndex {
     let bytes = 0;

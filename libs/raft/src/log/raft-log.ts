@@ -19,8 +19,9 @@ export interface RaftLogOptions {
 }
 
 /**
- * The log as the core sees it. The terms of all entries are known. Entries are in memory from `cache.first` on; older
- * ones must be fetched. Invariants: compacted <= commit <= last, durable <= last, and no committed entry is truncated.
+ * The log as the core sees it. The terms of all entries are known. Entries are in memory from `cache.first`
+ * on; older ones must be fetched. Invariants: compacted <= commit <= last, durable <= last, and no committed
+ * entry is truncated.
  */
 export class RaftLog {
   readonly #options: RaftLogOptions;
@@ -60,9 +61,9 @@ export class RaftLog {
       });
     }
     const commit = Math.max(start.hardState.commit, start.compacted.index) as LogIndex;
-    // A log that lost its newest writes is an older log, and the stored commit index belongs to that older log. The
-    // state is newer. If a lost write had replaced entries, the replaced entries are back, at indexes where the state
-    // has applied others. So `applied` does not prove them committed.
+    // A log that lost its newest writes is an older log, and the stored commit index belongs to that older
+    // log. The state is newer. If a lost write had replaced entries, the replaced entries are back, at
+    // indexes where the state has applied others. So `applied` does not prove them committed.
     const hasLostEntries = start.repairUntil !== undefined;
     this.#commit = (
       hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
@@ -102,10 +103,10 @@ export class RaftLog {
   }
 
   /**
-   * The commit index as told to other members and used for applying. It stops before a configuration entry whose
-   * commit isn't durable yet. Once a member acts on such a change, the voters that decided on it may be gone. A member
-   * that forgets the commit in a crash would still need their votes. Ordinary entries need no such care, because they
-   * remove no member.
+   * The commit index as told to other members and used for applying. It stops before a configuration entry
+   * whose commit isn't durable yet. Once a member acts on such a change, the voters that decided on it may be
+   * gone. A member that forgets the commit in a crash would still need their votes. Ordinary entries need no
+   * such care, because they remove no member.
    */
   get settledCommit(): LogIndex {
     const first = this.#persistence.firstUnsettled;
@@ -210,7 +211,9 @@ export class RaftLog {
     this.#compactedChain = chain;
   }
 
-  /** Restarts the log after a snapshot. All entries go: the snapshot contains them, or they conflict with it. */
+  /**
+   * Restarts the log after a snapshot. All entries go: the snapshot contains them, or they conflict with it.
+   */
   restart({ term, index, chain }: SnapshotHead): void {
     invariant(index > this.#commit, "a snapshot restarts the log only beyond the commit index", { index });
     this.#compacted = { term, index };
@@ -240,8 +243,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the entries from `from` to `to` (included), up to `bytesMax` but at least one. If they are not in memory,
-   * returns `undefined` and requests them from the log store.
+   * Returns the entries from `from` to `to` (included), up to `bytesMax` but at least one. If they are not in
+   * memory, returns `undefined` and requests them from the log store.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] | undefined {
     if (from >= this.#cache.first) return this.#cache.slice(from, to, bytesMax);
@@ -276,8 +279,8 @@ export class RaftLog {
   }
 
   /**
-   * The size of the entries after `after` up to `to` that are in memory. Uncommitted entries always are, except some
-   * that a start did not load.
+   * The size of the entries after `after` up to `to` that are in memory. Uncommitted entries always are,
+   * except some that a start did not load.
    */
   bytesBetween(after: LogIndex, to: LogIndex): number {
     let bytes = 0;
@@ -286,7 +289,10 @@ export class RaftLog {
     return bytes;
   }
 
-  /** Evicts the oldest entries in memory that are durable and applied. An applier that lags far must fetch committed ones, too. */
+  /**
+   * Evicts the oldest entries in memory that are durable and applied. An applier that lags far must fetch
+   * committed ones, too.
+   */
   evict(applied: LogIndex): void {
     const { cacheBytesMax, unappliedBytesMax = Infinity } = this.#options;
     this.#cache.evict(Math.min(applied, this.durable) as LogIndex, cacheBytesMax);

@@ -2,11 +2,14 @@ import { invariant } from "@quorate/base";
 import type { EntryId, LogIndex, Term } from "../types";
 
 /**
- * The term of every entry of the log, stored as the first entry of each run of equal terms. A log has only as many
- * runs as it had leaders. So all terms fit into memory although most entries are only on disk.
+ * The term of every entry of the log, stored as the first entry of each run of equal terms. A log has only as
+ * many runs as it had leaders. So all terms fit into memory although most entries are only on disk.
  */
 export class TermRuns {
-  /** Ascending in term and index. The first is the compacted entry just before the log, whose term is still known. */
+  /**
+   * Ascending in term and index. The first is the compacted entry just before the log, whose term is still
+   * known.
+   */
   #runs: EntryId[];
 
   constructor(compacted: EntryId, runs: readonly EntryId[]) {
@@ -42,8 +45,8 @@ export class TermRuns {
   }
 
   /**
-   * Returns the last entry at or before `index` whose term is at most `term`. This is the last place where the log
-   * could match another log that has `term` at `index`. Skips a whole run of a greater term at once.
+   * Returns the last entry at or before `index` whose term is at most `term`. This is the last place where
+   * the log could match another log that has `term` at `index`. Skips a whole run of a greater term at once.
    */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
     let run = this.#findRun(index);

@@ -2,15 +2,18 @@ import { type Prng, randomInteger } from "@quorate/base";
 import type { RaftOptions } from "../options";
 
 /**
- * Counts the ticks since the last message from a leader. Two timeouts depend on it: after the randomised one the
- * member campaigns; after the minimum one it may vote for others.
+ * Counts the ticks since the last message from a leader. Two timeouts depend on it: after the randomised one
+ * the member campaigns; after the minimum one it may vote for others.
  */
 export class ElectionTimer {
   readonly #minimumTicks: number;
   readonly #prng: Prng;
   #elapsed = 0;
   #timeout: number;
-  /** Whether a leader is assumed to exist. A restarted member may have heard from one just before, so this starts as true. */
+  /**
+   * Whether a leader is assumed to exist. A restarted member may have heard from one just before, so this
+   * starts as true.
+   */
   #hasLeaderContact = true;
   #ticksSinceLeaderContact: number;
 
@@ -28,8 +31,8 @@ export class ElectionTimer {
   }
 
   /**
-   * True if a leader was heard within the minimum timeout. The member then refuses votes and pre-votes (thesis §6.4.1,
-   * §4.2.3).
+   * True if a leader was heard within the minimum timeout. The member then refuses votes and pre-votes
+   * (thesis §6.4.1, §4.2.3).
    */
   get isLeaderSticky(): boolean {
     return this.#hasLeaderContact && this.#ticksSinceLeaderContact < this.#minimumTicks;

@@ -15,7 +15,10 @@ import { ElectionTimer } from "./election-timer";
 import { RepairMode } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
-/** For how many election timeouts a candidate that lacks a committed entry is held back. A running majority needs one or two to elect a leader. */
+/**
+ * For how many election timeouts a candidate that lacks a committed entry is held back. A running majority
+ * needs one or two to elect a leader.
+ */
 const STALE_CANDIDATE_TIMEOUTS = 10;
 
 /** The state of a member that doesn't depend on its role: identity, term, vote, log and outgoing effects. */
@@ -30,7 +33,10 @@ export class RaftMember {
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
-  /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
+  /**
+   * How far the shell has read entries that can't be applied yet, and what it found. See the input
+   * `apply-paused`.
+   */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
   leaderlessTicks = 0;
@@ -102,19 +108,20 @@ export class RaftMember {
   }
 
   /**
-   * True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must apply
-   * what it commits. Its log must have lost nothing. It must also know the voters.
+   * True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must
+   * apply what it commits. Its log must have lost nothing. It must also know the voters.
    */
   get mayCampaign(): boolean {
     return this.mayLead && this.#knowsVoters;
   }
 
   /**
-   * Whether this member's applied voters are recent enough for a campaign. Every change in the log may be in effect elsewhere, whether or not this member knows that it is committed.
-   * Majorities before and after one change overlap, but voters that are two changes old could elect a second leader.
+   * Whether this member's applied voters are recent enough for a campaign. Every change in the log may be in
+   * effect elsewhere, whether or not this member knows that it is committed. Majorities before and after one
+   * change overlap, but voters that are two changes old could elect a second leader.
    *
-   * A log has at most one uncommitted change, so a member normally applies the committed ones first. A member that
-   * can't apply entries (see `readAhead`) counts both kinds.
+   * A log has at most one uncommitted change, so a member normally applies the committed ones first. A member
+   * that can't apply entries (see `readAhead`) counts both kinds.
    */
   get #knowsVoters(): boolean {
     const { log, readAhead } = this;
@@ -146,14 +153,17 @@ export class RaftMember {
   }
 
   /**
-   * True if the log lacks an entry that another member has called committed. The disk may then have gone back in time. The other half
-   * would refuse its vote, so this member must not lead by a claim either.
+   * True if the log lacks an entry that another member has called committed. The disk may then have gone back
+   * in time. The other half would refuse its vote, so this member must not lead by a claim either.
    */
   get lacksCommitted(): boolean {
     return this.#missingCommitted !== undefined && logLacksEntry(this.log, this.#missingCommitted);
   }
 
-  /** Whether this member may claim the witness. It must be able to serve at once if it led. Otherwise its claim would only lock out the other half. */
+  /**
+   * Whether this member may claim the witness. It must be able to serve at once if it led. Otherwise its
+   * claim would only lock out the other half.
+   */
   get mayClaim(): boolean {
     return (
       this.mayCampaign &&
@@ -212,8 +222,8 @@ export class RaftMember {
   }
 
   /**
-   * Another member knows that `id` is committed. If the log contains this entry, everything up to it is committed here
-   * too.
+   * Another member knows that `id` is committed. If the log contains this entry, everything up to it is
+   * committed here too.
    */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);

@@ -47,7 +47,8 @@ describe("a member whose log has lost its end", () => {
     expect(one.tickUntilCampaign()).toBeLessThan(Infinity);
   });
 
-  // The lost writes had replaced entry 4 of term 1 by one of term 2. Without them, the entry of term 1 is back.
+  // The lost writes had replaced entry 4 of term 1 by one of term 2. Without them, the entry of term 1 is
+  // back.
   describe("also replaces the old entries that came back", () => {
     const leaders = createLog([1, 1, 1, 2, 2, 2]);
     const setBack = (applied: number, terms: readonly number[]): LoneMember =>

@@ -10,8 +10,8 @@ interface TransferInProgress {
 }
 
 /**
- * A leadership transfer (thesis §3.10), as the old leader sees it. It continues after the role has ended, because the
- * outcome is known only when a new leader appears. It always ends within two election timeouts.
+ * A leadership transfer (thesis §3.10), as the old leader sees it. It continues after the role has ended,
+ * because the outcome is known only when a new leader appears. It always ends within two election timeouts.
  */
 export class LeadershipTransfer {
   readonly #timeoutTicks: number;

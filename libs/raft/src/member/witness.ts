@@ -1,16 +1,19 @@
 /**
- * One member's side of the witness, which lets a cluster with an even number of voters survive the loss of half of them.
+ * One member's side of the witness, which lets a cluster with an even number of voters survive the loss of
+ * half of them.
  *
- * If A hears nothing from B, then B may be dead, or may be cut off and think the same of A. At most one of them may go on alone. So each
- * even voter set has an *object* in a store outside the cluster. The object begins *open*, and changes at most once: a member *claims* it
- * for one half of the set, by an atomic swap. That half is then a quorum, beside the majorities. Every majority overlaps with it, so any
- * two quorums still overlap, and Raft's proof needs no more.
+ * If A hears nothing from B, then B may be dead, or may be cut off and think the same of A. At most one of
+ * them may go on alone. So each even voter set has an *object* in a store outside the cluster. The object
+ * begins *open*, and changes at most once: a member *claims* it for one half of the set, by an atomic swap.
+ * That half is then a quorum, beside the majorities. Every majority overlaps with it, so any two quorums
+ * still overlap, and Raft's proof needs no more.
  *
- * This holds for any half and any moment. So safety rests only on `handleResponse`, which accepts no claim but one that the store has confirmed.
- * The times here and in `LeaderWitnessPolicy` decide only how soon the cluster serves again, and which half does.
+ * This holds for any half and any moment. So safety rests only on `handleResponse`, which accepts no claim
+ * but one that the store has confirmed. The times here and in `LeaderWitnessPolicy` decide only how soon the
+ * cluster serves again, and which half does.
  *
- * An object is never opened again, because a member might still use its claim. The leader gives the voters a new object instead, through a
- * joint configuration. `docs/internals/witness.md` has the whole protocol.
+ * An object is never opened again, because a member might still use its claim. The leader gives the voters a
+ * new object instead, through a joint configuration. `docs/internals/witness.md` has the whole protocol.
  */
 import { invariant } from "@quorate/base";
 import { includesMajority, isHalf, isVoter, type Claims } from "@quorate/quorum";
@@ -18,15 +21,27 @@ import type { RaftEffect } from "../effect";
 import type { RaftOptions } from "../options";
 import type { Configuration, MemberId, WitnessObjectState } from "../types";
 
-/** The longest time, in election timeouts, for which other members let a leader claim first. It also applies until the store's latency is known. */
+/**
+ * The longest time, in election timeouts, for which other members let a leader claim first. It also applies
+ * until the store's latency is known.
+ */
 const HEAD_START_TIMEOUTS = 2;
-/** For how many election timeouts a member that has announced its shutdown counts as stopping. After that it counts again, if it still runs. */
+/**
+ * For how many election timeouts a member that has announced its shutdown counts as stopping. After that it
+ * counts again, if it still runs.
+ */
 export const STOP_TIMEOUTS = 10;
 /** How often a voter reads a witness object, in election timeouts. */
 const READ_TIMEOUTS = 10;
-/** A claim that has failed is repeated after this fraction of an election timeout, so that the leader gets several attempts. */
+/**
+ * A claim that has failed is repeated after this fraction of an election timeout, so that the leader gets
+ * several attempts.
+ */
 const RETRY_TIMEOUTS = 0.2;
-/** How long, in election timeouts, a majority must keep up before a claimed witness object is renewed. The wait grows on a flapping link, where each new claim would pause the writes. */
+/**
+ * How long, in election timeouts, a majority must keep up before a claimed witness object is renewed. The
+ * wait grows on a flapping link, where each new claim would pause the writes.
+ */
 const RENEWAL_TIMEOUTS = { first: 5, max: 60 };
 
 /** What this member knows about a witness object of the applied configuration. Its times are ticks. */
@@ -43,14 +58,20 @@ export interface WitnessClaim {
   readonly half: readonly MemberId[];
 }
 
-/** Reads and claims the objects of the applied configuration, and remembers the confirmed claims until the member ends. */
+/**
+ * Reads and claims the objects of the applied configuration, and remembers the confirmed claims until the
+ * member ends.
+ */
 export class Witness {
   readonly #objects = new Map<string, TrackedObject>();
   readonly #claims = new Map<string, readonly MemberId[]>();
   #now = 0;
   #leaderSeenAt = 0;
   #stoppingUntil = 0;
-  /** The claims that have followed each other closely, and the last tick at which the newest of them was in use. */
+  /**
+   * The claims that have followed each other closely, and the last tick at which the newest of them was in
+   * use.
+   */
   #recentClaims = { count: 0, object: "", at: 0 };
   /** True if a configuration has had an object since this member started. */
   wasInUse = false;
@@ -72,12 +93,18 @@ export class Witness {
     return this.#claims;
   }
 
-  /** Whether this member has announced its shutdown. A claim would then only lock out the other half, which may be the only one that comes back. */
+  /**
+   * Whether this member has announced its shutdown. A claim would then only lock out the other half, which
+   * may be the only one that comes back.
+   */
   get isStopping(): boolean {
     return this.#now < this.#stoppingUntil;
   }
 
-  /** True one tick before the leader's head start ends. A member must ask for pre-votes by then, whatever its random timeout. */
+  /**
+   * True one tick before the leader's head start ends. A member must ask for pre-votes by then, whatever its
+   * random timeout.
+   */
   get isClaimDue(): boolean {
     if (!this.isInUse) return false;
     const { incoming } = this.member.configuration;
@@ -86,7 +113,10 @@ export class Witness {
     return this.#now - this.#leaderSeenAt === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
   }
 
-  /** For how many ticks a member must lack a leader before it claims. A leader claims at the first tick after an election timeout without responses, and then has its head start. */
+  /**
+   * For how many ticks a member must lack a leader before it claims. A leader claims at the first tick after
+   * an election timeout without responses, and then has its head start.
+   */
   get #claimDelayTicks(): number {
     const { electionTimeoutTicks: timeout } = this.options;
     return timeout + Math.min(1 + this.headStartTicks, HEAD_START_TIMEOUTS * timeout);
@@ -144,7 +174,8 @@ export class Witness {
   }
 
   /**
-   * Returns the next claim that the members selected by `counts` need for a quorum. The outgoing set comes first, so that two racing halves don't get one set each.
+   * Returns the next claim that the members selected by `counts` need for a quorum. The outgoing set comes
+   * first, so that two racing halves don't get one set each.
    *
    * @returns `undefined` if they are a quorum already, or if no claims would make them one.
    */
@@ -198,7 +229,8 @@ export class Witness {
         tracked.nextClaimAt,
         this.#now + RETRY_TIMEOUTS * this.options.electionTimeoutTicks,
       );
-    // The response is late, or the store was restored from a backup. In that case the other half must not find the object open.
+    // The response is late, or the store was restored from a backup. In that case the other half must not
+    // find the object open.
     if (state.kind === "open" && confirmed !== undefined) this.claim({ object: witnessKey, half: confirmed });
     if (state.kind !== "claimed" || tracked.state !== "claimed") return false;
     const isSame = confirmed?.every((id) => state.half.includes(id)) ?? true;

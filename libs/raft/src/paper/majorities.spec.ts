@@ -15,7 +15,11 @@ describe.each([
 ])("A cluster of %i voters needs exactly %i", (voters, majority) => {
   const others = Array.from({ length: voters - 1 }, (_, at) => at + 2);
 
-  /** Lets the other voters answer one after another. @returns How many voters it took, with member 1. */
+  /**
+   * Lets the other voters answer one after another.
+   *
+   * @returns How many voters it took, with member 1.
+   */
   function votersUntil(isDone: () => boolean, respond: (voter: number) => void): number {
     for (const [at, voter] of others.entries()) {
       if (isDone()) return at + 1;

@@ -4,8 +4,8 @@ import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
 import { append, idAt, createLog } from "../../testing/log-fixtures";
 
 /**
- * Raft paper, section 6 (and thesis §4), with one departure that the README explains: a configuration takes effect
- * when it is applied.
+ * Raft paper, section 6 (and thesis §4), with one departure that the README explains: a configuration takes
+ * effect when it is applied.
  */
 
 /** The established leader of `voters` members that all hold its log. */
@@ -29,7 +29,8 @@ describe("Joint consensus (§6)", () => {
     expect(one.status.configuration).toMatchObject({ incoming: [1n, 2n, 4n], outgoing: [1n, 2n, 3n] });
     const { index } = one.status.last; // the entry that ends the joint configuration is in the log
     one.acknowledge(4, index);
-    expect(one.status.commit).toBe(2); // members 1 and 4 are a majority of {1,2,4}, but 1 alone is none of {1,2,3}
+    // Members 1 and 4 are a majority of {1,2,4}, but 1 alone is none of {1,2,3}.
+    expect(one.status.commit).toBe(2);
     one.acknowledge(3, index);
     expect(one.status.commit).toBe(index);
   });

@@ -3,8 +3,8 @@ import { logIndex, LoneMember, member, term } from "../../testing/lone-member";
 import { append, idAt, createLog } from "../../testing/log-fixtures";
 
 /**
- * Raft paper, sections 5.4 to 5.6. random-cluster.spec.ts checks the rules that need a whole cluster, one test for
- * each property of figure 3.
+ * Raft paper, sections 5.4 to 5.6. random-cluster.spec.ts checks the rules that need a whole cluster, one
+ * test for each property of figure 3.
  */
 
 describe("Committing entries of former terms (§5.4.2, figure 8)", () => {

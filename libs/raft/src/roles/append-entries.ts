@@ -4,12 +4,15 @@ import type { AppendMessage, AppendResponse } from "../message";
 import type { Entry, LogIndex } from "../types";
 import type { RaftMember } from "../member/member";
 
-/** The result of handling an append. "damaged" means that an entry in the message does not match its hash. The message is then treated as lost. */
+/**
+ * The result of handling an append. "damaged" means that an entry in the message does not match its hash. The
+ * message is then treated as lost.
+ */
 export type AppendResult = AppendResponse["outcome"] | { readonly kind: "damaged" };
 
 /**
- * Appends the entries that the leader of this term has sent. Idempotent: entries that the log already has stay, so a
- * late or repeated message truncates nothing (Raft paper, figure 2, AppendEntries 1-5).
+ * Appends the entries that the leader of this term has sent. Idempotent: entries that the log already has
+ * stay, so a late or repeated message truncates nothing (Raft paper, figure 2, AppendEntries 1-5).
  */
 export function appendEntries(member: RaftMember, message: AppendMessage): AppendResult {
   const { log } = member;
@@ -38,7 +41,8 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   }
   for (let position = firstNew; position < entries.length; position += 1) log.append(entries[position]!);
 
-  // Only the entries covered by this message are known to match the leader's log. Later entries may still conflict.
+  // Only the entries covered by this message are known to match the leader's log. Later entries may still
+  // conflict.
   const match = (previous.index + entries.length) as LogIndex;
   const commit = Math.min(message.commit, match) as LogIndex;
   if (commit > log.commit) log.commitTo(commit);
@@ -75,8 +79,8 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
 }
 
 /**
- * Checks the Log Matching property: equal index and term mean equal history. Skipped for entries that are only on
- * disk.
+ * Checks the Log Matching property: equal index and term mean equal history. Skipped for entries that are
+ * only on disk.
  */
 function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
   const own = member.log.chainAt(index);

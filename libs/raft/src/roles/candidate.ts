@@ -9,8 +9,8 @@ import type { RoleBehaviour, Transitions } from "./role-behaviour";
 type VoteValue = boolean | "unsure";
 
 /**
- * Asks for votes. A "pre-candidate" (thesis §9.6) keeps its term and first asks whether it *would* get the votes, so a
- * member that can't win doesn't disturb the others.
+ * Asks for votes. A "pre-candidate" (thesis §9.6) keeps its term and first asks whether it *would* get the
+ * votes, so a member that can't win doesn't disturb the others.
  */
 export class CandidateRole implements RoleBehaviour {
   readonly role: "pre-candidate" | "candidate";
@@ -21,7 +21,9 @@ export class CandidateRole implements RoleBehaviour {
   readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
-  /** True if the leader asked for this campaign: then members vote even though they still hear that leader. */
+  /**
+   * True if the leader asked for this campaign: then members vote even though they still hear that leader.
+   */
   readonly #isTransfer: boolean;
   readonly #votes = new Map<MemberId, VoteValue>();
 
@@ -110,7 +112,9 @@ export class CandidateRole implements RoleBehaviour {
     if (this.role === "candidate" && this.#member.hardStateDurable) this.#recordVote(this.#member.id, true);
   }
 
-  /** The votes were requested from the voters of the old configuration, so they don't count in the new one. */
+  /**
+   * The votes were requested from the voters of the old configuration, so they don't count in the new one.
+   */
   reconfigured(): void {
     this.#transitions.follow(this.#member.term, undefined);
   }
@@ -141,12 +145,18 @@ export class CandidateRole implements RoleBehaviour {
     this.#tallyVotes();
   }
 
-  /** Whether a pre-candidate goes on after refusals because it has a witness. The members that refuse may be unable to lead, and a claim can replace their votes. */
+  /**
+   * Whether a pre-candidate goes on after refusals because it has a witness. The members that refuse may be
+   * unable to lead, and a claim can replace their votes.
+   */
   get #mayNeedClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
-  /** Whether a pre-candidate goes on because it got an unsure vote. That voter can't lead either, and a follower would drop the log tail that a slower voter sends. */
+  /**
+   * Whether a pre-candidate goes on because it got an unsure vote. That voter can't lead either, and a
+   * follower would drop the log tail that a slower voter sends.
+   */
   get #mayNeedTail(): boolean {
     return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
   }
@@ -156,7 +166,10 @@ export class CandidateRole implements RoleBehaviour {
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
-  /** Returns a voter's vote for the tally. An unsure vote is pending as long as further responses could make it count. */
+  /**
+   * Returns a voter's vote for the tally. An unsure vote is pending as long as further responses could make
+   * it count.
+   */
   #voteOf(voter: MemberId): boolean | undefined {
     const vote = this.#votes.get(voter);
     if (vote !== "unsure") return vote;

@@ -22,7 +22,10 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
-  /** For how many more ticks a `timeout-now` waits until this member may campaign. After that, the leader has given up its transfer. */
+  /**
+   * For how many more ticks a `timeout-now` waits until this member may campaign. After that, the leader has
+   * given up its transfer.
+   */
   #timeoutNowTicksLeft = 0;
 
   constructor(
@@ -65,8 +68,8 @@ export class FollowerRole implements RoleBehaviour {
     if (isDue && this.#member.mayCampaign) return this.#transitions.preCampaign();
     if (!timer.expired) return;
     timer.restart();
-    // A learner or a removed member doesn't campaign. It must still forget a leader that is gone, because clients read
-    // the leader from its status.
+    // A learner or a removed member doesn't campaign. It must still forget a leader that is gone, because
+    // clients read the leader from its status.
     if (this.#leader !== undefined) this.#transitions.follow(this.#member.term, undefined);
   }
 
@@ -164,13 +167,13 @@ export class FollowerRole implements RoleBehaviour {
   #heartbeat(from: MemberId, message: Heartbeat): void {
     this.#onLeaderMessage(from);
     const { log, term, repair, leaderMatch } = this.#member;
-    // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or after a
-    // restart. If the log ends before it, the log has lost entries.
+    // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or
+    // after a restart. If the log ends before it, the log has lost entries.
     const lost = { term, index: message.commit };
     if (lost.index > log.lastIndex && repair.recordLoss(lost))
       this.#member.emit({ kind: "loss-noticed", lost });
-    // After a restart, entries that were acknowledged before may be gone, with older ones in their place. So only
-    // entries known to match since the start are committed.
+    // After a restart, entries that were acknowledged before may be gone, with older ones in their place. So
+    // only entries known to match since the start are committed.
     const commit = Math.min(message.commit, leaderMatch) as LogIndex;
     if (commit > log.commit) log.commitTo(commit);
     const needsSnapshot = this.#incomingSnapshot.isNeeded;
@@ -178,8 +181,8 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   /**
-   * A leader that removes itself sends this after it has applied the removal. This member may still have to apply it,
-   * and then campaigns. It does not wait for a snapshot, which would take too long.
+   * A leader that removes itself sends this after it has applied the removal. This member may still have to
+   * apply it, and then campaigns. It does not wait for a snapshot, which would take too long.
    */
   #timeoutNow(): void {
     if (this.#member.mayCampaign) return this.#transitions.campaign(true);

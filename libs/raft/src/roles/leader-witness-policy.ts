@@ -5,9 +5,15 @@ import { STOP_TIMEOUTS } from "../member/witness";
 import type { WitnessStatus } from "../status";
 import type { LogIndex, MemberId } from "../types";
 
-/** How long a responsive voter may take to store an entry before the leader claims the witness without it, in election timeouts. */
+/**
+ * How long a responsive voter may take to store an entry before the leader claims the witness without it, in
+ * election timeouts.
+ */
 const STORE_TIMEOUTS = 3;
-/** How long check-quorum waits for the response to a claim, in election timeouts. A leader without a quorum commits nothing, so it may stay. */
+/**
+ * How long check-quorum waits for the response to a claim, in election timeouts. A leader without a quorum
+ * commits nothing, so it may stay.
+ */
 const RESPONSE_TIMEOUTS = 1;
 
 export interface LeaderWitnessPolicyDependencies {
@@ -18,7 +24,10 @@ export interface LeaderWitnessPolicyDependencies {
   readonly isResponsive: (voter: MemberId) => boolean;
 }
 
-/** Decides for a leader when it claims a witness object, when it needs a new one, and when a change of the objects is finished. */
+/**
+ * Decides for a leader when it claims a witness object, when it needs a new one, and when a change of the
+ * objects is finished.
+ */
 export class LeaderWitnessPolicy {
   /** The last index of the log at each recent tick, the newest first. */
   readonly #lastIndexes: LogIndex[] = [];
@@ -27,9 +36,15 @@ export class LeaderWitnessPolicy {
   #ticksWithoutQuorum = 0;
   #isClaiming = false;
   #ticksKeptUp = 0;
-  /** Since when nothing is known of the log of a voter, because it is new, has restarted, or needs a snapshot. */
+  /**
+   * Since when nothing is known of the log of a voter, because it is new, has restarted, or needs a snapshot.
+   */
   readonly #unknownSince = new Map<MemberId, number>();
-  /** The index of a barrier: an empty entry that this leader has appended after it applied the current voters. Any append with this entry says that their change is committed, and a follower stores that together with the entry. */
+  /**
+   * The index of a barrier: an empty entry that this leader has appended after it applied the current voters.
+   * Any append with this entry says that their change is committed, and a follower stores that together with
+   * the entry.
+   */
   #barrierIndex: LogIndex | undefined;
 
   constructor(private readonly dependencies: LeaderWitnessPolicyDependencies) {
@@ -38,12 +53,18 @@ export class LeaderWitnessPolicy {
     if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOP_TIMEOUTS));
   }
 
-  /** True if the leader should append an empty entry once no change is pending, and pass its index to `barrierAppended`. */
+  /**
+   * True if the leader should append an empty entry once no change is pending, and pass its index to
+   * `barrierAppended`.
+   */
   get needsBarrier(): boolean {
     return this.#barrierIndex === undefined && !isJoint(this.dependencies.member.configuration);
   }
 
-  /** True if the leader may stay without a quorum. Meanwhile it commits nothing and confirms no read, but a claim needs no election. */
+  /**
+   * True if the leader may stay without a quorum. Meanwhile it commits nothing and confirms no read, but a
+   * claim needs no election.
+   */
   get awaitsClaim(): boolean {
     return this.#isClaiming && this.#ticksWithoutQuorum <= this.#toTicks(RESPONSE_TIMEOUTS);
   }
@@ -68,7 +89,10 @@ export class LeaderWitnessPolicy {
     this.#barrierIndex = index;
   }
 
-  /** Starts over when a joint configuration is applied. A leader applies each change before the next, so it sees every joint configuration. */
+  /**
+   * Starts over when a joint configuration is applied. A leader applies each change before the next, so it
+   * sees every joint configuration.
+   */
   reconfigured(): void {
     if (!isJoint(this.dependencies.member.configuration)) return;
     this.#barrierIndex = undefined;
@@ -99,7 +123,10 @@ export class LeaderWitnessPolicy {
     this.#countTowardsRenewal();
   }
 
-  /** Claims the witness if the voters that keep up are only a half. A leader that is stopping, or can't store or apply entries, leaves the claim to the other half. */
+  /**
+   * Claims the witness if the voters that keep up are only a half. A leader that is stopping, or can't store
+   * or apply entries, leaves the claim to the other half.
+   */
   claimIfNeeded(): void {
     const { id, witness, readAhead } = this.dependencies.member;
     const canServe = readAhead === undefined && !witness.isStopping && this.#keepsUp(id, 1);

@@ -1,22 +1,26 @@
 /**
- * The leader of Raft. It appends commands to the log, replicates them, decides which entries are committed, and confirms reads.
+ * The leader of Raft. It appends commands to the log, replicates them, decides which entries are committed,
+ * and confirms reads.
  *
- * The Raft paper describes a leader that acts on each input: it appends a command, writes it to disk, and sends it to each follower. Done
- * literally, that costs a sync and a message to each follower for every proposal. So the methods that take an input mostly just change the
- * state. The messages are made in `flush`, which runs once after all inputs of a turn of the event loop. For example, ten proposals and
- * five reads in one turn can share one append and one heartbeat to each follower.
+ * The Raft paper describes a leader that acts on each input: it appends a command, writes it to disk, and
+ * sends it to each follower. Done literally, that costs a sync and a message to each follower for every
+ * proposal. So the methods that take an input mostly just change the state. The messages are made in `flush`,
+ * which runs once after all inputs of a turn of the event loop. For example, ten proposals and five reads in
+ * one turn can share one append and one heartbeat to each follower.
  *
- * The leader doesn't wait for its own disk either. It sends entries while it is still writing them (thesis §10.2.1). So it counts itself
- * towards a majority only up to `log.durable`, and the end of its own write (`persisted`) may commit entries, just as a follower's response
- * may.
+ * The leader doesn't wait for its own disk either. It sends entries while it is still writing them (thesis
+ * §10.2.1). So it counts itself towards a majority only up to `log.durable`, and the end of its own write
+ * (`persisted`) may commit entries, just as a follower's response may.
  *
- * A leader can be deposed without hearing of it. To find out whether it still leads, it numbers its heartbeats. Each number is a *round*,
- * and followers repeat it in their responses. A response counts for the time at which its round was sent, not for the time at which the response
- * arrives, because a delayed response says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the leader
- * step down if a majority has answered no round of the last election timeout.
+ * A leader can be deposed without hearing of it. To find out whether it still leads, it numbers its
+ * heartbeats. Each number is a *round*, and followers repeat it in their responses. A response counts for the
+ * time at which its round was sent, not for the time at which the response arrives, because a delayed
+ * response says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the
+ * leader step down if a majority has answered no round of the last election timeout.
  *
- * A new leader doesn't know which entries are committed until it has committed one of its own term. From then on it is *established*.
- * Before that it confirms no read, changes no configuration, and doesn't transfer its leadership.
+ * A new leader doesn't know which entries are committed until it has committed one of its own term. From then
+ * on it is *established*. Before that it confirms no read, changes no configuration, and doesn't transfer its
+ * leadership.
  */
 import { EMPTY_BYTES, invariant } from "@quorate/base";
 import { isVoter } from "@quorate/quorum";
@@ -103,8 +107,8 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * Appends an empty entry, because a leader knows which entries are committed only after it has committed one of its own term (thesis
-   * §6.4, §3.6.2).
+   * Appends an empty entry, because a leader knows which entries are committed only after it has committed
+   * one of its own term (thesis §6.4, §3.6.2).
    */
   enter(): void {
     this.#append("empty", EMPTY_BYTES);
@@ -152,7 +156,8 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * Stops accepting proposals and waits until the target's log is complete. Then `flush` asks the target to campaign.
+   * Stops accepting proposals and waits until the target's log is complete. Then `flush` asks the target to
+   * campaign.
    */
   transferLeadership(id: number, to: MemberId): void {
     const { transfer, configuration, term } = this.#member;
@@ -168,8 +173,9 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * The leader now counts majorities in the new configuration. If the change removed the leader itself, it resigns.
-   * Its followers already know that the change is committed, because they are told before the leader applies it.
+   * The leader now counts majorities in the new configuration. If the change removed the leader itself, it
+   * resigns. Its followers already know that the change is committed, because they are told before the leader
+   * applies it.
    */
   reconfigured(from: Configuration): void {
     const { configuration, log, transfer, options } = this.#member;
@@ -208,7 +214,9 @@ export class LeaderRole implements RoleBehaviour {
     this.#tracker.peer(member)?.restarted((this.#member.log.lastIndex + 1) as LogIndex);
   }
 
-  /** Sends one round for the heartbeat and all new reads, and one append per follower with all new entries. */
+  /**
+   * Sends one round for the heartbeat and all new reads, and one append per follower with all new entries.
+   */
   flush(): void {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
@@ -253,8 +261,8 @@ export class LeaderRole implements RoleBehaviour {
   snapshotInstalled(): void {}
 
   /**
-   * Keeps log entries for members that answered within the last election timeout. A member that is away for longer may
-   * need a snapshot.
+   * Keeps log entries for members that answered within the last election timeout. A member that is away for
+   * longer may need a snapshot.
    */
   get logRetention(): LogRetention {
     let retention: LogRetention = { index: this.#member.log.durable, isForSnapshot: false };
@@ -285,7 +293,8 @@ export class LeaderRole implements RoleBehaviour {
   /** The member's state is corrupt, so it needs a snapshot, even if its log is complete. */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
-    // Every snapshot is at this index or later. So the acknowledgement of any snapshot ends the state "snapshot".
+    // Every snapshot is at this index or later. So the acknowledgement of any snapshot ends the state
+    // "snapshot".
     const next = Math.max(log.compacted.index, 1) as LogIndex;
     this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), next);
   }
@@ -315,8 +324,8 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * True if a configuration entry may be appended: an entry of the leader's own term is committed, and no other change
-   * is unapplied.
+   * True if a configuration entry may be appended: an entry of the leader's own term is committed, and no
+   * other change is unapplied.
    */
   get #mayReconfigure(): boolean {
     const { log } = this.#member;
@@ -331,7 +340,8 @@ export class LeaderRole implements RoleBehaviour {
       if (!this.#established) return "not-established";
       if (!this.#mayReconfigure || isJoint(configuration)) return "configuration-pending";
     }
-    // This leader is about to resign. If it appended more, the successor that it names might lack those entries and lose the election.
+    // This leader is about to resign. If it appended more, the successor that it names might lack those
+    // entries and lose the election.
     if (!configuration.incoming.includes(this.#member.id)) return "transferring";
     // A command larger than the limit is accepted if nothing else is uncommitted. Otherwise it would never be
     // accepted.
@@ -370,8 +380,8 @@ export class LeaderRole implements RoleBehaviour {
       this.#advanceCommit();
     } else {
       const { hint } = outcome;
-      // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is taken as it
-      // is.
+      // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is
+      // taken as it is.
       const isCompacted = hint.index < log.compacted.index;
       const couldMatch = isCompacted ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
       const isNeeded = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
@@ -387,9 +397,9 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * Commits the entries that a quorum holds durably, but only if the last of them is of the current term. An entry of
-   * an older term can still be overwritten, even on a quorum (Raft paper, figure 8). It is committed together with the
-   * first entry of the current term.
+   * Commits the entries that a quorum holds durably, but only if the last of them is of the current term. An
+   * entry of an older term can still be overwritten, even on a quorum (Raft paper, figure 8). It is committed
+   * together with the first entry of the current term.
    */
   #advanceCommit(): void {
     const { log, term } = this.#member;

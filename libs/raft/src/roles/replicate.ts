@@ -6,7 +6,8 @@ import type { RaftMember } from "../member/member";
 
 /** Sends a peer what it may get now: new entries within its window, a new commit index, or a probe. */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
-  // The voters that have made the last commit are a majority. They are not paced, so a wrong estimate doesn't slow writes.
+  // The voters that have made the last commit are a majority. They are not paced, so a wrong estimate doesn't
+  // slow writes.
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;
@@ -18,7 +19,8 @@ export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: n
 /**
  * Sends one append to a peer.
  *
- * @returns False if nothing was sent, because entries or a chain hash are being fetched or because a snapshot is needed.
+ * @returns False if nothing was sent, because entries or a chain hash are being fetched or because a snapshot
+ *   is needed.
  */
 function sendAppend(
   member: RaftMember,

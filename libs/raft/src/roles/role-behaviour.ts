@@ -21,8 +21,8 @@ export interface RoleBehaviour {
   enter(): void;
   tick(): void;
   /**
-   * Handles a message of the current term that is not a vote request. A pre-candidate also gets granted pre-votes
-   * here.
+   * Handles a message of the current term that is not a vote request. A pre-candidate also gets granted
+   * pre-votes here.
    */
   receive(from: MemberId, message: Message): void;
   propose(id: number, expectedTerm: Term, data: Uint8Array, type: ProposalType): void;

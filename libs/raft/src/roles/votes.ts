@@ -8,16 +8,16 @@ type PreVote = Extract<Message, { kind: "pre-vote" }>;
 type Vote = Extract<Message, { kind: "vote" }>;
 
 /**
- * True if `member` refuses votes because it has a working leader. Otherwise a member that merely can't hear the leader
- * could depose it. A leader refuses votes until check-quorum makes it resign.
+ * True if `member` refuses votes because it has a working leader. Otherwise a member that merely can't hear
+ * the leader could depose it. A leader refuses votes until check-quorum makes it resign.
  */
 export function isLeaderSticky(member: RaftMember, role: RoleBehaviour): boolean {
   return role.role === "leader" || member.timer.isLeaderSticky;
 }
 
 /**
- * Answers a pre-vote. The response doesn't depend on the role and changes nothing here. Even a pre-vote with a lower
- * term gets a refusal, because it tells a candidate that was cut off the current term.
+ * Answers a pre-vote. The response doesn't depend on the role and changes nothing here. Even a pre-vote with
+ * a lower term gets a refusal, because it tells a candidate that was cut off the current term.
  */
 export function respondToPreVote(
   member: RaftMember,

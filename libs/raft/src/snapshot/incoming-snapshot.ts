@@ -6,9 +6,9 @@ import type { RaftMember } from "../member/member";
 import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../types";
 
 /**
- * "fetching", "staged": the old state stays in use, and the snapshot can still be discarded. "writing": the log in
- * memory already starts after the snapshot; the write that does the same on disk is outstanding. "installing": that
- * write is durable, and the snapshot is replacing the state.
+ * "fetching", "staged": the old state stays in use, and the snapshot can still be discarded. "writing": the
+ * log in memory already starts after the snapshot; the write that does the same on disk is outstanding.
+ * "installing": that write is durable, and the snapshot is replacing the state.
  */
 type PendingSnapshot =
   | { readonly kind: "none" }
@@ -30,13 +30,15 @@ type PendingSnapshot =
 const NONE: PendingSnapshot = { kind: "none" };
 
 /**
- * A snapshot that replaces this member's state, because the leader no longer has the entries that the member needs.
+ * A snapshot that replaces this member's state, because the leader no longer has the entries that the member
+ * needs.
  *
- * It stays valid when the role or the term changes, because it contains only committed entries. It is installed even
- * if its configuration doesn't include this member: the member was removed, or a later entry adds it.
+ * It stays valid when the role or the term changes, because it contains only committed entries. It is
+ * installed even if its configuration doesn't include this member: the member was removed, or a later entry
+ * adds it.
  *
- * There is one snapshot at a time. The durable restart of the log is the point of no return: after it, a crash at any
- * time leads to the state of the snapshot.
+ * There is one snapshot at a time. The durable restart of the log is the point of no return: after it, a
+ * crash at any time leads to the state of the snapshot.
  */
 export class IncomingSnapshot {
   readonly #member: RaftMember;
@@ -64,7 +66,10 @@ export class IncomingSnapshot {
     this.#isRequested = true;
   }
 
-  /** Withdraws the request, because the state machine applies entries again. It may pass the requested snapshot, which would then roll it back. */
+  /**
+   * Withdraws the request, because the state machine applies entries again. It may pass the requested
+   * snapshot, which would then roll it back.
+   */
   withdrawRequest(): void {
     this.#isRequested = false;
   }
@@ -80,7 +85,8 @@ export class IncomingSnapshot {
   /**
    * Handles the leader's offer of a snapshot.
    *
-   * @returns `undefined` if the snapshot is needed. Otherwise the index up to which this member has everything, as a response to the offer.
+   * @returns `undefined` if the snapshot is needed. Otherwise the index up to which this member has
+   *   everything, as a response to the offer.
    */
   handleOffer(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
     const { log } = this.#member;
@@ -162,19 +168,24 @@ export class IncomingSnapshot {
     return this.#member.isStateIntact && !this.#isRequested;
   }
 
-  /** Restarts the log after the staged snapshot. If the missing entries have arrived as appends meanwhile, the snapshot is discarded instead. */
+  /**
+   * Restarts the log after the staged snapshot. If the missing entries have arrived as appends meanwhile, the
+   * snapshot is discarded instead.
+   */
   #install(transfer: number, snapshot: SnapshotHead): void {
     const { log } = this.#member;
     const isBehind = this.#keepsState
       ? snapshot.index <= log.commit || log.contains(snapshot)
       : snapshot.index < log.compacted.index;
-    // The member may have applied further entries since the offer, and then have come to need another snapshot.
+    // The member may have applied further entries since the offer, and then have come to need another
+    // snapshot.
     if (isBehind || snapshot.index < this.#applier.applied) {
       this.#pending = NONE;
       this.#member.emit({ kind: "discard-snapshot", transfer });
       return;
     }
-    // A log that contains the snapshot's last entry is kept, because later entries may already be acknowledged.
+    // A log that contains the snapshot's last entry is kept, because later entries may already be
+    // acknowledged.
     const restart = { snapshot, keepsEntries: log.contains(snapshot) };
     const writeId = this.#member.restartLog(restart);
     this.#applier.suspend();

@@ -6,7 +6,10 @@ import type { LogIndex } from "../types";
 export interface LogRetention {
   /** The lowest index after which a reachable member still needs entries. */
   readonly index: LogIndex;
-  /** True if a member is being sent a snapshot. Without these entries it would need another one right after it. */
+  /**
+   * True if a member is being sent a snapshot. Without these entries it would need another one right after
+   * it.
+   */
   readonly isForSnapshot: boolean;
 }
 
@@ -16,15 +19,16 @@ export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSn
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
 /**
- * Entries that a reachable member needs are kept up to this fraction of the state's size. A large snapshot takes minutes, so
- * with a fixed limit the writes of that time would be gone, and the member would need one snapshot after another.
+ * Entries that a reachable member needs are kept up to this fraction of the state's size. A large snapshot
+ * takes minutes, so with a fixed limit the writes of that time would be gone, and the member would need one
+ * snapshot after another.
  */
 const RETAINED_FRACTION_OF_STATE = 0.5;
 
 /**
- * Decides how much of the log may be removed. All removed entries are applied durably. A number of entries is kept
- * behind the slowest reachable member, so that it needs no snapshot after a short outage. The size of these entries is
- * limited.
+ * Decides how much of the log may be removed. All removed entries are applied durably. A number of entries is
+ * kept behind the slowest reachable member, so that it needs no snapshot after a short outage. The size of
+ * these entries is limited.
  */
 export class LogCompaction {
   readonly #member: RaftMember;

@@ -18,8 +18,8 @@ export class OutgoingSnapshots {
   }
 
   /**
-   * Opens views for members that need one and are reachable, offers the open ones, and closes those that nobody needs
-   * any more.
+   * Opens views for members that need one and are reachable, offers the open ones, and closes those that
+   * nobody needs any more.
    *
    * @param peers The other members, without removed ones.
    */
@@ -40,8 +40,8 @@ export class OutgoingSnapshots {
 
   #serve(to: MemberId, peer: Peer, round: number): void {
     const { progress } = peer;
-    // Opened only after the member has answered. For an unreachable member, views would be opened and closed again and
-    // again.
+    // Opened only after the member has answered. For an unreachable member, views would be opened and closed
+    // again and again.
     if (progress.state !== "snapshot" || !progress.responded) return;
     const { transfer, at: view } = progress;
     if (!this.#open.has(to)) {

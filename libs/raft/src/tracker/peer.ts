@@ -3,13 +3,13 @@ import type { LogIndex, StateView } from "../types";
 import { type InflightLimits, Inflights } from "./inflights";
 
 /**
- * The leader's knowledge of a follower's log. The follower holds everything up to `match` durably; `next` is the next
- * entry to send.
+ * The leader's knowledge of a follower's log. The follower holds everything up to `match` durably; `next` is
+ * the next entry to send.
  *
- * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while a response is
- * outstanding. "replicate": the logs match, and appends are pipelined within a window. "snapshot": the leader no
- * longer has the entry at `next`. It offers the view named `transfer` and sends nothing else. `at` is the view's
- * position, once it is open.
+ * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while a
+ * response is outstanding. "replicate": the logs match, and appends are pipelined within a window.
+ * "snapshot": the leader no longer has the entry at `next`. It offers the view named `transfer` and sends
+ * nothing else. `at` is the view's position, once it is open.
  */
 export type Progress =
   | { readonly state: "probe"; match: LogIndex; next: LogIndex; paused: boolean }
@@ -27,7 +27,10 @@ export type Progress =
 /** A paced window has this many appends, so that the link stays busy while a response is under way. */
 const PACED_APPENDS = 4;
 
-/** Another member, as the leader sees it. Invariant: next > match. `match` only falls when the member restarts. */
+/**
+ * Another member, as the leader sees it. Invariant: next > match. `match` only falls when the member
+ * restarts.
+ */
 export class Peer {
   readonly #limits: InflightLimits;
   #progress: Progress;
@@ -40,8 +43,8 @@ export class Peer {
   isPaced = false;
 
   /**
-   * The newest round when this member was added. Only check-quorum treats it as answered, since the member had no time
-   * to answer one.
+   * The newest round when this member was added. Only check-quorum treats it as answered, since the member
+   * had no time to answer one.
    */
   readonly assumedRound: number;
 
@@ -64,8 +67,8 @@ export class Peer {
   }
 
   /**
-   * The newest round of this leader that the member has answered. The member was not in a newer term when the round
-   * was sent.
+   * The newest round of this leader that the member has answered. The member was not in a newer term when the
+   * round was sent.
    */
   get ackedRound(): number {
     return this.#ackedRound;
@@ -77,7 +80,8 @@ export class Peer {
   }
 
   /**
-   * True if the member has the whole log up to `last` and needs no snapshot. A member with a corrupt state can't lead.
+   * True if the member has the whole log up to `last` and needs no snapshot. A member with a corrupt state
+   * can't lead.
    */
   isCaughtUp(last: LogIndex): boolean {
     return this.#progress.state !== "snapshot" && this.#progress.match === last;
@@ -103,8 +107,8 @@ export class Peer {
   }
 
   /**
-   * True if an append must be sent even without new entries: to find the last matching entry, or to detect lost
-   * messages.
+   * True if an append must be sent even without new entries: to find the last matching entry, or to detect
+   * lost messages.
    */
   get appendDue(): boolean {
     if (this.#progress.state === "probe") return !this.#progress.paused;
@@ -127,9 +131,10 @@ export class Peer {
   }
 
   /**
-   * The member answered a heartbeat, so it is reachable and unanswered messages may have been lost. Probes and
-   * snapshot offers are repeated. In "replicate", the next append is sent even if it is empty. The member rejects it
-   * if earlier entries are missing, and probing starts. Unlike a timer, this needs no estimate of the round-trip time.
+   * The member answered a heartbeat, so it is reachable and unanswered messages may have been lost. Probes
+   * and snapshot offers are repeated. In "replicate", the next append is sent even if it is empty. The member
+   * rejects it if earlier entries are missing, and probing starts. Unlike a timer, this needs no estimate of
+   * the round-trip time.
    */
   onHeartbeatResponse(last: LogIndex): void {
     if (this.#progress.state === "probe") this.#progress.paused = false;
@@ -172,13 +177,15 @@ export class Peer {
    * The member has no entry that matches the one at `previous`.
    *
    * @param couldMatch The last index at which the two logs could match.
-   * @param isUrgent Writes may be waiting for this member. It then gets the entries again at once, but only one time, to spare a slow link.
+   * @param isUrgent Writes may be waiting for this member. It then gets the entries again at once, but only
+   *   one time, to spare a slow link.
    */
   rejected(previous: LogIndex, couldMatch: LogIndex, isUrgent = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
-      // A small append can overtake a large one on another connection. If entries are really lost, each heartbeat brings a new rejection.
+      // A small append can overtake a large one on another connection. If entries are really lost, each
+      // heartbeat brings a new rejection.
       if (this.isPaced && progress.inflights.mayStillArrive) {
         if (!isUrgent || this.#resentEarlyAt === progress.match) return;
         if (previous > progress.match) this.#resentEarlyAt = progress.match;
@@ -186,7 +193,8 @@ export class Peer {
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
     }
-    if (previous !== progress.next - 1 || previous <= progress.match) return; // the response to an older probe
+    // The response to an older probe.
+    if (previous !== progress.next - 1 || previous <= progress.match) return;
     progress.next = Math.max(progress.match + 1, Math.min(previous, couldMatch + 1)) as LogIndex;
     progress.paused = false;
   }
@@ -200,7 +208,8 @@ export class Peer {
   }
 
   /**
-   * Switches to the state "snapshot", because the leader no longer has the entries that the member needs, or the member's state is corrupt.
+   * Switches to the state "snapshot", because the leader no longer has the entries that the member needs, or
+   * the member's state is corrupt.
    *
    * @param next The first entry that the member needs.
    */
@@ -222,7 +231,9 @@ export class Peer {
     if (this.#progress.state === "snapshot") this.#progress.responded = false;
   }
 
-  /** The view was closed before the member had all of it. Another one is opened when the member answers again. */
+  /**
+   * The view was closed before the member had all of it. Another one is opened when the member answers again.
+   */
   snapshotClosed(nextTransfer: number): void {
     const progress = this.#progress;
     if (progress.state !== "snapshot") return;

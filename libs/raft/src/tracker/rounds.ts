@@ -1,9 +1,9 @@
 import { Deque, invariant } from "@quorate/base";
 
 /**
- * The rounds of one leader. A round is a message to all members. It has a number and the tick at which it was sent.
- * Check-quorum counts when a round was *sent*: a response that was delayed for a minute proves nothing about the
- * present.
+ * The rounds of one leader. A round is a message to all members. It has a number and the tick at which it was
+ * sent. Check-quorum counts when a round was *sent*: a response that was delayed for a minute proves nothing
+ * about the present.
  */
 export class Rounds {
   #current = 0;
@@ -31,7 +31,9 @@ export class Rounds {
     return this.#current;
   }
 
-  /** True if `round` was sent at `tick` or later. Callers must not go back to earlier ticks. O(1) amortised. */
+  /**
+   * True if `round` was sent at `tick` or later. Callers must not go back to earlier ticks. O(1) amortised.
+   */
   sentSince(round: number, tick: number): boolean {
     let oldest = this.#firstOfTick.peek();
     while (oldest !== undefined && oldest.tick < tick) {

@@ -3,7 +3,9 @@ import type { Configuration, LogIndex, MemberId } from "../types";
 import type { InflightLimits } from "./inflights";
 import { Peer } from "./peer";
 
-/** All members that a leader replicates to, and what a quorum of them, together with the leader, has reached. */
+/**
+ * All members that a leader replicates to, and what a quorum of them, together with the leader, has reached.
+ */
 export class Tracker {
   readonly #self: MemberId;
   readonly #limits: InflightLimits;
@@ -42,11 +44,12 @@ export class Tracker {
   }
 
   /**
-   * Counts majorities in a new configuration from now on. Removed members don't count any more, but still get messages
-   * until `leaveAt`, so that they learn of their removal. A removed member that needs a snapshot is dropped at once.
+   * Counts majorities in a new configuration from now on. Removed members don't count any more, but still get
+   * messages until `leaveAt`, so that they learn of their removal. A removed member that needs a snapshot is
+   * dropped at once.
    *
-   * @param round The newest round. Check-quorum treats it as answered by new members, because they had no time to
-   *   answer one.
+   * @param round The newest round. Check-quorum treats it as answered by new members, because they had no
+   *   time to answer one.
    */
   reconfigure(configuration: Configuration, next: LogIndex, round: number, leaveAt: number): void {
     this.#configuration = configuration;

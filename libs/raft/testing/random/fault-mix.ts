@@ -3,7 +3,8 @@ import { RAFT_DEFAULTS, type RaftOptions } from "../../src/options";
 import type { Configuration, MemberId } from "../../src/types";
 
 /**
- * Probabilities of faults. Each seed picks its own mix: with all faults at once, a cluster hardly ever makes progress.
+ * Probabilities of faults. Each seed picks its own mix: with all faults at once, a cluster hardly ever makes
+ * progress.
  */
 export interface FaultMix {
   readonly loss: number;
@@ -16,7 +17,10 @@ export interface FaultMix {
   readonly partition: number;
   readonly pause: number;
   readonly diskStall: number;
-  /** The percentage of steps that are ticks. With many ticks, elections are frequent; with few, much happens within one term. */
+  /**
+   * The percentage of steps that are ticks. With many ticks, elections are frequent; with few, much happens
+   * within one term.
+   */
   readonly tick: number;
   readonly diskSpeed: number;
   /** The fraction of inputs that change the membership, and of those that transfer the leadership. */
@@ -24,18 +28,30 @@ export interface FaultMix {
   readonly transfer: number;
   /** True if most changes remove a member. */
   readonly shrinks: boolean;
-  /** The fraction of crashes that happen between two messages of a turn, and of those that lose the state although it was synced. */
+  /**
+   * The fraction of crashes that happen between two messages of a turn, and of those that lose the state
+   * although it was synced.
+   */
   readonly midTurnCrash: number;
   readonly stateLoss: number;
   /** The fraction of crashes that lose the end of the log although it was synced. */
   readonly logLoss: number;
   /** The fraction of inputs that tell a member that its leader is gone. */
   readonly leaderLost: number;
-  /** The fraction of inputs that make a member fail at its next entry, let it ask for a snapshot, or unblock it. */
+  /**
+   * The fraction of inputs that make a member fail at its next entry, let it ask for a snapshot, or unblock
+   * it.
+   */
   readonly applyFailure: number;
-  /** The fraction of membership changes that come with a blocked or corrupt voter, and with a network partition. */
+  /**
+   * The fraction of membership changes that come with a blocked or corrupt voter, and with a network
+   * partition.
+   */
   readonly faultDuringChange: number;
-  /** True if disks are corrupted even when the cluster needs them. It may then stall, but must do nothing wrong. */
+  /**
+   * True if disks are corrupted even when the cluster needs them. It may then stall, but must do nothing
+   * wrong.
+   */
   readonly corruptsNeededDisks: boolean;
 }
 
@@ -66,7 +82,9 @@ export function randomFaultMix(prng: Prng): FaultMix {
   };
 }
 
-/** Picks the members: voters and learners of the first configuration, and members that only a change can add. */
+/**
+ * Picks the members: voters and learners of the first configuration, and members that only a change can add.
+ */
 export function randomMembers(
   prng: Prng,
   mix: FaultMix,

@@ -190,7 +190,10 @@ export class RandomCluster {
         this.#completeRandomIo(member);
   }
 
-  /** Changes the membership, sometimes together with a fault. By chance alone, a change, a member in a rare state and a partition would hardly ever coincide. */
+  /**
+   * Changes the membership, sometimes together with a fault. By chance alone, a change, a member in a rare
+   * state and a partition would hardly ever coincide.
+   */
   #change(member: SimulatedMember): void {
     const { prng } = this;
     const { established, configuration } = member.raft.status();

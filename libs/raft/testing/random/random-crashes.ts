@@ -52,7 +52,8 @@ export class RandomCrashes {
   /**
    * Crashes a member at any point of a turn. A random part of its outstanding writes has reached the disk.
    *
-   * @param lossChance The chance that it loses its state, and the chance that it loses entries. Default: those of the seed.
+   * @param lossChance The chance that it loses its state, and the chance that it loses entries. Default:
+   *   those of the seed.
    */
   crash(member: SimulatedMember, lossChance?: number): void {
     const { prng, mix, occurrences } = this.#cluster;
@@ -79,8 +80,8 @@ export class RandomCrashes {
   }
 
   /**
-   * Removes a member for good and wipes its disk. Allowed once a majority of the remaining voters has applied its
-   * removal and no other change is in progress.
+   * Removes a member for good and wipes its disk. Allowed once a majority of the remaining voters has applied
+   * its removal and no other change is in progress.
    */
   retire(member: SimulatedMember): void {
     const { index, configuration } = this.#cluster.checker.newest;
@@ -151,8 +152,8 @@ export class RandomCrashes {
   }
 
   /**
-   * True if the cluster keeps working with a corrupt disk on this member. That needs an intact majority, also in
-   * the configuration that a change in progress leads to.
+   * True if the cluster keeps working with a corrupt disk on this member. That needs an intact majority, also
+   * in the configuration that a change in progress leads to.
    */
   #canSpare(member: SimulatedMember): boolean {
     const { newest } = this.#cluster.checker;

@@ -9,7 +9,8 @@ export interface InTransit extends Envelope {
 }
 
 /**
- * The maximum number of messages in transit. Beyond it, the oldest are lost. The same limit applies to late messages.
+ * The maximum number of messages in transit. Beyond it, the oldest are lost. The same limit applies to late
+ * messages.
  */
 const IN_TRANSIT_MAX = 150;
 

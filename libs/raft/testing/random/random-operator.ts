@@ -36,7 +36,11 @@ export class RandomOperator {
     this.#cluster.step(member, ...Array.from({ length: count }, () => this.#command(expectedTerm)));
   }
 
-  /** Proposes a command to a leader that must accept it. @returns The command. */
+  /**
+   * Proposes a command to a leader that must accept it.
+   *
+   * @returns The command.
+   */
   proposeTo(leader: SimulatedMember): string {
     const command = `command-${this.#nextId}`;
     this.#cluster.step(leader, this.#command(leader.raft.status().term));
@@ -56,7 +60,10 @@ export class RandomOperator {
     this.#cluster.step(member, { kind: "transfer-leadership", id: this.#nextId++, to });
   }
 
-  /** Proposes a change that is mostly reasonable. The leader's rules and the state machine must refuse the others. */
+  /**
+   * Proposes a change that is mostly reasonable. The leader's rules and the state machine must refuse the
+   * others.
+   */
   change(member: SimulatedMember): void {
     const { prng, mix, crashes } = this.#cluster;
     const { role, configuration } = member.raft.status();

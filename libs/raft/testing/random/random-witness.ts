@@ -13,7 +13,10 @@ interface InFlightMessage {
   readonly message: WitnessRequest | WitnessResponse;
 }
 
-/** Simulates the link to the witness's store, and the shell's part of the protocol. Requests and responses are lost, late and repeated, also across a crash of their member, and somebody deletes objects. */
+/**
+ * Simulates the link to the witness's store, and the shell's part of the protocol. Requests and responses are
+ * lost, late and repeated, also across a crash of their member, and somebody deletes objects.
+ */
 export class RandomWitness {
   readonly #inFlight: InFlightMessage[] = [];
   readonly #lossChance: number;

@@ -20,7 +20,10 @@ export interface SettlingCluster extends OperatedCluster {
   snapshotWork(member: SimulatedMember, succeeds: boolean): boolean;
 }
 
-/** The time in which a healthy cluster must elect a leader, commit and catch up: at least seven election timeouts. */
+/**
+ * The time in which a healthy cluster must elect a leader, commit and catch up: at least seven election
+ * timeouts.
+ */
 const SETTLE_TICKS = 60;
 const PROPOSE_AT_TICK = 40;
 const CLOSE_VIEWS_AT_TICK = 20;
@@ -30,8 +33,8 @@ const RENEWAL_TICKS = 600;
 const ROUNDS_MAX = 2000;
 
 /**
- * Ends all faults and checks that the cluster works again. First only a majority is running, if possible, then all
- * members. At last all of them are blocked at an entry, or with a witness half of them are lost.
+ * Ends all faults and checks that the cluster works again. First only a majority is running, if possible,
+ * then all members. At last all of them are blocked at an entry, or with a witness half of them are lost.
  */
 export function settle(cluster: SettlingCluster): void {
   cluster.network.heal();
@@ -59,7 +62,10 @@ export function settle(cluster: SettlingCluster): void {
   if (cluster.limits.tailMax > 3) expectBlockedClusterDecides(cluster, leader);
 }
 
-/** Checks that the leader comes to report fault tolerance. From that very moment, either half must be able to go on alone, even after a power cut. */
+/**
+ * Checks that the leader comes to report fault tolerance. From that very moment, either half must be able to
+ * go on alone, even after a power cut.
+ */
 function expectEitherHalfDecides(
   cluster: SettlingCluster,
   witness: RandomWitness,
@@ -94,7 +100,10 @@ function expectEitherHalfDecides(
   else if (!cluster.failed) checker.recordViolation("liveness", `no decision by the half ${namesOf(half)}`);
 }
 
-/** Checks that members that are all blocked at an entry elect a leader, which they need to decide about the entry. A change may be committed meanwhile. */
+/**
+ * Checks that members that are all blocked at an entry elect a leader, which they need to decide about the
+ * entry. A change may be committed meanwhile.
+ */
 function expectBlockedClusterDecides(cluster: SettlingCluster, leader: SimulatedMember): void {
   const ids = membersOf(leader.raft.status().configuration);
   const members = cluster.members.filter(({ id }) => ids.includes(id));
@@ -111,8 +120,8 @@ function expectBlockedClusterDecides(cluster: SettlingCluster, leader: Simulated
 }
 
 /**
- * Picks random members that the others can do without. Returns none while a configuration change is unapplied or known only
- * to a minority: until it is applied, the old voters are still needed.
+ * Picks random members that the others can do without. Returns none while a configuration change is unapplied
+ * or known only to a minority: until it is applied, the old voters are still needed.
  */
 function randomMinority(cluster: SettlingCluster): SimulatedMember[] {
   const { prng, members, checker, crashes } = cluster;

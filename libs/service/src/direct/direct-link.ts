@@ -12,7 +12,10 @@ import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
 
-/** The hosts for the direct links of a member that has peer URLs. Without peer URLs, the local address of its broker connection is used. */
+/**
+ * The hosts for the direct links of a member that has peer URLs. Without peer URLs, the local address of its
+ * broker connection is used.
+ */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];
@@ -45,7 +48,8 @@ export function createMemberDirectLink(
 export function directLinkAddresses(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
-  // An address that isn't local reaches this member through NAT or a published port. It is advertised, but can't be bound.
+  // An address that isn't local reaches this member through NAT or a published port. It is advertised, but
+  // can't be bound.
   const canBind =
     configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
   return {

@@ -14,14 +14,20 @@ export interface ClusterBindingOptions {
   readonly homeMember?: bigint | undefined;
   /** The name of the home member. It is used if no member has that id. */
   readonly homeName?: string | undefined;
-  /** Lets the service switch even to an unrelated cluster once its own is unresponsive. The service must then check that cluster's data itself. */
+  /**
+   * Lets the service switch even to an unrelated cluster once its own is unresponsive. The service must then
+   * check that cluster's data itself.
+   */
   readonly followsUnrelated?: boolean | undefined;
 }
 
 export interface ClusterBindingDependencies {
   readonly clock: Clock;
   readonly logger: Pick<Logger, "info" | "error">;
-  /** Called once when the service must restart to serve the cluster `next`. Without this callback, the service stays with its cluster. */
+  /**
+   * Called once when the service must restart to serve the cluster `next`. Without this callback, the service
+   * stays with its cluster.
+   */
   readonly replaced?: ((next: ClusterIdentity, isSuccessor: boolean) => void) | undefined;
 }
 
@@ -38,10 +44,16 @@ interface MemberNotice {
 /** How long a polling round waits for the members' responses while no cluster is chosen yet. */
 const CHOOSING_ROUND_MS = 200;
 const WATCHING_ROUND_MS = 2000;
-/** A member is forgotten after this many polling rounds without a response. Rounds are counted instead of time, because this process may have been paused. */
+/**
+ * A member is forgotten after this many polling rounds without a response. Rounds are counted instead of
+ * time, because this process may have been paused.
+ */
 const MISSED_ROUNDS_MAX = 4;
 
-/** Chooses the one cluster that a gateway, fan-out or backup agent serves, and watches for other clusters of the same name. */
+/**
+ * Chooses the one cluster that a gateway, fan-out or backup agent serves, and watches for other clusters of
+ * the same name.
+ */
 export class ClusterBinding implements ClusterScope {
   #clusterIdentity: ClusterIdentity | undefined;
   /** The last notice of each member, keyed by cluster and member. */
@@ -49,7 +61,10 @@ export class ClusterBinding implements ClusterScope {
   #round = 0;
   /** The last known lineage of the chosen cluster, which may be unresponsive by now. */
   #lineage: Lineage | undefined;
-  /** The clusters that were seen while the chosen cluster had a leader. So they were not created to replace it. */
+  /**
+   * The clusters that were seen while the chosen cluster had a leader. So they were not created to replace
+   * it.
+   */
   readonly #concurrentClusters = new Set<string>();
   #hasHadLeader = false;
   #isReplaced = false;
@@ -81,21 +96,27 @@ export class ClusterBinding implements ClusterScope {
     this.#hasHadLeader = true;
   }
 
-  /** Polls the members for their cluster, until the result is disposed. Resolves at once if the cluster is known, and otherwise after the first round. */
+  /**
+   * Polls the members for their cluster, until the result is disposed. Resolves at once if the cluster is
+   * known, and otherwise after the first round.
+   */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
-    // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the shared subject.
+    // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the
+    // shared subject.
     const inbox = transport.openInbox(({ payload }) => this.#recordNotice(payload));
     let timer: Timer | undefined;
     await new Promise<void>((resolve) => {
       const poll = (): void => {
         const { isChoosing } = this;
         if (!isChoosing) resolve();
-        // A round counts only if the request was sent. Without a broker, missing responses say nothing about the members.
+        // A round counts only if the request was sent. Without a broker, missing responses say nothing about
+        // the members.
         if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#round += 1;
         const endRound = (): void => {
           this.#evaluate();
-          // The service's notices were filtered out while no cluster was chosen, so the members are asked to send them again.
+          // The service's notices were filtered out while no cluster was chosen, so the members are asked to
+          // send them again.
           if (isChoosing && !this.isChoosing) transport.publish(subjects.leader, EMPTY_BYTES);
           resolve();
           poll();
@@ -130,7 +151,10 @@ export class ClusterBinding implements ClusterScope {
     this.#notices.set(`${identityText(lineage)}/${sender}`, memberNotice);
   }
 
-  /** Ends a polling round: chooses the cluster if needed, and then switches to its replacement, or reports other clusters. */
+  /**
+   * Ends a polling round: chooses the cluster if needed, and then switches to its replacement, or reports
+   * other clusters.
+   */
   #evaluate(): void {
     for (const [key, { round }] of this.#notices)
       if (this.#round - round >= MISSED_ROUNDS_MAX) this.#notices.delete(key);
@@ -150,7 +174,8 @@ export class ClusterBinding implements ClusterScope {
         (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
     this.#hasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
-    // A cluster that has outlived this one replaces it only if no client has written to this one. Otherwise it is a split brain, and that cluster is about to be fenced.
+    // A cluster that has outlived this one replaces it only if no client has written to this one. Otherwise
+    // it is a split brain, and that cluster is about to be fenced.
     const isUsed = ownNotices.some(({ isUnused }) => !isUnused);
     const successor = commonCluster(
       withoutSuperseded(others).filter(
@@ -163,8 +188,8 @@ export class ClusterBinding implements ClusterScope {
         ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round)
       )
         this.#concurrentClusters.add(identityText(other.lineage));
-    // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served, unless an
-    // operator has just made it by a restore or by force.
+    // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one
+    // that has served, unless an operator has just made it by a restore or by force.
     const isDeliberateReplacement = ({ lineage }: MemberNotice): boolean =>
       lineage.restoredIndex !== undefined &&
       !this.#concurrentClusters.has(identityText(lineage)) &&
@@ -195,7 +220,10 @@ export class ClusterBinding implements ClusterScope {
     );
   }
 
-  /** Returns the notices among which the cluster is chosen. It prefers the home member, and then members with a leader. A member without a leader will do, because it still serves status and stale reads. */
+  /**
+   * Returns the notices among which the cluster is chosen. It prefers the home member, and then members with
+   * a leader. A member without a leader will do, because it still serves status and stale reads.
+   */
   #preferredNotices(notices: readonly MemberNotice[]): readonly MemberNotice[] {
     const live = withoutSuperseded(notices);
     const { homeMember, homeName } = this.options;
@@ -233,7 +261,10 @@ function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
-/** Returns the lineage of these members of one cluster. Not all of them may know yet that it has outlived a successor. */
+/**
+ * Returns the lineage of these members of one cluster. Not all of them may know yet that it has outlived a
+ * successor.
+ */
 function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }

@@ -19,23 +19,34 @@ export interface ClusterScope {
   readonly clusterIdentity: ClusterIdentity | undefined;
   /** True until the cluster is chosen. The service then reaches no member and no watch stream. */
   readonly isChoosing?: boolean | undefined;
-  /** Called when the service receives a notice that its cluster has a leader. It may send writes from then on. */
+  /**
+   * Called when the service receives a notice that its cluster has a leader. It may send writes from then on.
+   */
   onLeaderSeen?(): void;
 }
 
-/** The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no cluster yet sends none. */
+/**
+ * The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no
+ * cluster yet sends none.
+ */
 const CLUSTER_HEADER = "Quorate-History";
 const CLUSTER_HEADER_FORMAT = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
-/** The subjects whose messages carry the cluster header. Raft messages don't need it, because their envelopes name the cluster. Members that bootstrap a cluster or claim an id may have no cluster yet. */
+/**
+ * The subjects whose messages carry the cluster header. Raft messages don't need it, because their envelopes
+ * name the cluster. Members that bootstrap a cluster or claim an id may have no cluster yet.
+ */
 const SUBJECTS_WITH_HEADER = /^q\.[^.]+\.(?:node|watch|feed|snap|tokens|agent|ext)(?:\.|$)/;
 const SUBJECTS_NEEDING_CLUSTER = /^q\.[^.]+\.(?:node|watch|ext)\./;
 const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
 
 /**
- * Isolates a service from other clusters of the same name, which have the same subjects and may have the same member ids.
+ * Isolates a service from other clusters of the same name, which have the same subjects and may have the same
+ * member ids.
  *
- * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may request their members' status.
- * @param directLink Its messages need no cluster header, because only a message with the header can open a direct connection. So a put costs nothing extra.
+ * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may
+ *   request their members' status.
+ * @param directLink Its messages need no cluster header, because only a message with the header can open a
+ *   direct connection. So a put costs nothing extra.
  */
 export function withinCluster(
   scope: ClusterScope,
@@ -49,7 +60,10 @@ export function identityText({ clusterId, mark }: ClusterIdentity): string {
   return mark === undefined ? hexId(clusterId) : `${hexId(clusterId)} ${mark.toString(16)}`;
 }
 
-/** Adds the sender's cluster as a header to the messages between services, and drops the messages of other clusters. */
+/**
+ * Adds the sender's cluster as a header to the messages between services, and drops the messages of other
+ * clusters.
+ */
 class ClusterLink extends LinkLayer implements BrokerLink {
   #clusterHeader: Headers | undefined;
 

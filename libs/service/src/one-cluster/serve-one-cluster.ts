@@ -4,9 +4,11 @@ import type { ProcessEnvironment, RunningService } from "../run-stateless";
 import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";
 
 /**
- * Runs a service in a process of its own, bound to one cluster. When that cluster is replaced, the service restarts within its process. That drops all its caches and direct connections, and ends its watches.
+ * Runs a service in a process of its own, bound to one cluster. When that cluster is replaced, the service
+ * restarts within its process. That drops all its caches and direct connections, and ends its watches.
  *
- * @param start Starts the service. `isUnrelated` is true if the service has served another cluster before, which is no ancestor of this one.
+ * @param start Starts the service. `isUnrelated` is true if the service has served another cluster before,
+ *   which is no ancestor of this one.
  */
 export async function serveOneCluster(
   options: Omit<ClusterBindingOptions, "clusterIdentity">,

@@ -27,9 +27,15 @@ import { afterOldFailover, CLUSTER_VERSION_MIN, rulesForVersion } from "../migra
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
 const REMEMBERED_CHANGES = 64;
-/** How many departures are remembered: more than the highest `--auto-heal-limit`. A replaced member that is no longer listed can't rejoin automatically. */
+/**
+ * How many departures are remembered: more than the highest `--auto-heal-limit`. A replaced member that is no
+ * longer listed can't rejoin automatically.
+ */
 const REMEMBERED_DEPARTURES = 512;
-/** How many former witness keys are remembered. Their objects are deleted within seconds, unless a voter or the witness store is down. */
+/**
+ * How many former witness keys are remembered. Their objects are deleted within seconds, unless a voter or
+ * the witness store is down.
+ */
 const REMEMBERED_WITNESS_KEYS = 4;
 
 export type MembershipResult =
@@ -37,7 +43,8 @@ export type MembershipResult =
   | { readonly ok: false; readonly error: MembershipError };
 
 /**
- * Applies `request` to `membership`. The checks run in the same order as in etcd, so that a request with two faults gets the same error.
+ * Applies `request` to `membership`. The checks run in the same order as in etcd, so that a request with two
+ * faults gets the same error.
  *
  * @param clusterVersionMax The highest cluster version that this build can apply.
  * @throws {UnsupportedVersionError} The request raises the cluster version above that.
@@ -143,7 +150,8 @@ function forceNewCluster(
   const survivor = findMember(membership, member.id) ?? member;
   const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const withoutWitnessKeys = retireWitnessKeys(membership);
-  // Data at another address may be a copy for staging. It must not delete the witness objects, which the original cluster still needs.
+  // Data at another address may be a copy for staging. It must not delete the witness objects, which the
+  // original cluster still needs.
   const mayBeCopy =
     survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
@@ -201,7 +209,10 @@ function admit(
   });
 }
 
-/** Replaces an unresponsive voter by a spare. A learner that was to replace the same voter becomes a spare, or the cluster would grow. */
+/**
+ * Replaces an unresponsive voter by a spare. A learner that was to replace the same voter becomes a spare, or
+ * the cluster would grow.
+ */
 function displace(
   membership: Membership,
   { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
@@ -215,7 +226,10 @@ function displace(
   );
 }
 
-/** Makes `voters` the only voters. The former voters become standbys now, so that "leave-joint" keeps them, whichever leader adds it. */
+/**
+ * Makes `voters` the only voters. The former voters become standbys now, so that "leave-joint" keeps them,
+ * whichever leader adds it.
+ */
 function switchVoters(
   { interimVoter, ...membership }: Membership,
   voters: readonly MemberId[],
@@ -247,7 +261,10 @@ function setWitness(
   return reconfigure(updated, { kind: "switch", voters: incoming }, object);
 }
 
-/** Marks all witness keys of a replaced cluster as former ones, so that the new cluster deletes their objects. Half of the former voters could otherwise claim one, and serve stale data. */
+/**
+ * Marks all witness keys of a replaced cluster as former ones, so that the new cluster deletes their objects.
+ * Half of the former voters could otherwise claim one, and serve stale data.
+ */
 function retireWitnessKeys(membership: Membership): Membership {
   const { witness, configuration } = membership;
   if (witness === undefined) return membership;
@@ -269,7 +286,11 @@ function retireOutgoingWitnessKey(membership: Membership): Membership {
   return { ...membership, witness: { ...witness, formerObjects } };
 }
 
-/** Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says who votes. Any other cluster lists only the source, so that the operator can add new members at once. Its former members don't count as removed, because they may rejoin with their ids and data. */
+/**
+ * Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says
+ * who votes. Any other cluster lists only the source, so that the operator can add new members at once. Its
+ * former members don't count as removed, because they may rejoin with their ids and data.
+ */
 function applyRecovery(
   // A pending revision jump is dropped, because the recovery makes a jump of its own.
   { jumpAbove: _pendingJump, ...former }: Membership,
@@ -287,7 +308,8 @@ function applyRecovery(
       ? !standbys.includes(candidate) && candidate.id !== former.interimVoter
       : votingSites.includes(candidate.site);
   const membership = withOnlyVoter({ ...former, members: [source, ...others] }, source, shallVote);
-  // Data at another address may be a copy for staging. It must not delete the witness objects, which the original cluster still needs.
+  // Data at another address may be a copy for staging. It must not delete the witness objects, which the
+  // original cluster still needs.
   const mayBeCopy = !listed.peerUrls.some((url) => source.peerUrls.includes(url));
   return {
     ...membership,
@@ -301,7 +323,11 @@ function applyRecovery(
   };
 }
 
-/** Makes one member the only voter, so that the recovery is decided on one disk. Healing promotes the others as they rejoin. Former voters that shall not vote stay listed as standbys, which is their role if they return. */
+/**
+ * Makes one member the only voter, so that the recovery is decided on one disk. Healing promotes the others
+ * as they rejoin. Former voters that shall not vote stay listed as standbys, which is their role if they
+ * return.
+ */
 function withOnlyVoter(
   membership: Membership,
   source: ClusterMember,
@@ -323,7 +349,10 @@ function withOnlyVoter(
   };
 }
 
-/** True if a recovery drops this member because a replacement was unfinished. An unfinished replacement has two members for one seat. The successor keeps the seat, unless the other member is the recovery's source. */
+/**
+ * True if a recovery drops this member because a replacement was unfinished. An unfinished replacement has
+ * two members for one seat. The successor keeps the seat, unless the other member is the recovery's source.
+ */
 function isDroppedByRecovery(
   member: ClusterMember,
   source: ClusterMember,
@@ -393,7 +422,10 @@ const MEMBERSHIP_ERROR_CODES: Readonly<Record<ConfigurationError, MembershipErro
 
 type PublishedAttributes = Omit<Extract<MembershipChange, { kind: "publish" }>, "kind">;
 
-/** Whether the membership holds these attributes of a member already, so that an entry with them would change nothing. */
+/**
+ * Whether the membership holds these attributes of a member already, so that an entry with them would change
+ * nothing.
+ */
 export function isPublished(attributes: PublishedAttributes, membership: Membership): boolean {
   const current = findMember(membership, attributes.id);
   if (current === undefined) return false;

@@ -14,9 +14,13 @@ import {
 import { CLUSTER_VERSION_FIRST, rulesForVersion } from "../migrations/old-rules";
 
 /**
- * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the same.
+ * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex,
+ * because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the
+ * same.
  *
- * Format 1 belongs to cluster version 1, under which every cluster is bootstrapped. It has no versions. Format 3 is used only while a revision jump is pending, so that an older build, which would serve without the jump, refuses the store.
+ * Format 1 belongs to cluster version 1, under which every cluster is bootstrapped. It has no versions.
+ * Format 3 is used only while a revision jump is pending, so that an older build, which would serve without
+ * the jump, refuses the store.
  */
 const MEMBERSHIP_ROW_KEY = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
@@ -44,7 +48,8 @@ interface MembershipRow {
 }
 
 /**
- * Loads the membership. A new store has none, and the next leader then writes the initial members into the log.
+ * Loads the membership. A new store has none, and the next leader then writes the initial members into the
+ * log.
  *
  * @throws {UnsupportedVersionError} The cluster is at a version above `clusterVersionMax`.
  */

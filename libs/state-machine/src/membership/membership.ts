@@ -14,9 +14,15 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** From `--site`, if published. */
   readonly site?: string;
-  /** What healing plans for a learner, or for a voter that a switch is demoting. A plain learner that an operator added has none, and healing leaves it alone. */
+  /**
+   * What healing plans for a learner, or for a voter that a switch is demoting. A plain learner that an
+   * operator added has none, and healing leaves it alone.
+   */
   readonly standing?: Standing;
-  /** The voter that this joining learner will replace. That member stays a voter until then. A spare with this field waits to replace only that voter. */
+  /**
+   * The voter that this joining learner will replace. That member stays a voter until then. A spare with this
+   * field waits to replace only that voter.
+   */
   readonly replaces?: MemberId;
 }
 
@@ -24,15 +30,18 @@ export interface ClusterMember {
 export interface Departure {
   readonly id: MemberId;
   readonly name: string;
-  /** The reason. "lost": the member came back without its data. "silent": it was unresponsive, and a spare replaced it. "left": it requested its removal. */
+  /**
+   * The reason. "lost": the member came back without its data. "silent": it was unresponsive, and a spare
+   * replaced it. "left": it requested its removal.
+   */
   readonly why: "lost" | "silent" | "left";
   /** The time of the departure by the leader's clock, in milliseconds since 1970. */
   readonly at: number;
 }
 
 /**
- * The replicated membership. Only `configuration` says who votes and who is a learner. While it is joint, members of its outgoing
- * half are still members.
+ * The replicated membership. Only `configuration` says who votes and who is a learner. While it is joint,
+ * members of its outgoing half are still members.
  */
 export interface Membership {
   /** False until the entry with the initial members is applied. */
@@ -42,38 +51,67 @@ export interface Membership {
   readonly clusterVersion: number;
   /** Ascending by id. */
   readonly members: readonly ClusterMember[];
-  /** The ids of removed members, ascending. They are kept for ever, because a removed member must never come back under its id. */
+  /**
+   * The ids of removed members, ascending. They are kept for ever, because a removed member must never come
+   * back under its id.
+   */
   readonly removed: readonly MemberId[];
   readonly configuration: Configuration;
   /** Ids of the newest changes, oldest first. A repeated change has no effect. */
   readonly changes: readonly bigint[];
-  /** The most recent departures, oldest first. They limit how often a member is replaced, and decide who may rejoin. */
+  /**
+   * The most recent departures, oldest first. They limit how often a member is replaced, and decide who may
+   * rejoin.
+   */
   readonly departures?: readonly Departure[];
   /** Missing until a witness is set, and after a restore. */
   readonly witness?: WitnessSetting;
-  /** Set from a recovery until a client's first write. Until then the recovery can be cancelled without a loss. */
+  /**
+   * Set from a recovery until a client's first write. Until then the recovery can be cancelled without a
+   * loss.
+   */
   readonly isUnused?: true | undefined;
-  /** The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others vote. */
+  /**
+   * The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others
+   * vote.
+   */
   readonly interimVoter?: MemberId | undefined;
-  /** Marks a pending revision jump. It is set from a restore or `--force-new-cluster` until the entry "jump". The jump must land above this revision, and above the store's. Members that were restored minutes apart may have seen different backups. So the number may differ between members, and only the leader's counts. */
+  /**
+   * Marks a pending revision jump. It is set from a restore or `--force-new-cluster` until the entry "jump".
+   * The jump must land above this revision, and above the store's. Members that were restored minutes apart
+   * may have seen different backups. So the number may differ between members, and only the leader's counts.
+   */
   readonly jumpAbove?: number | undefined;
 }
 
-/** True if the member has started at least once. At its first start it publishes its version, and its client URLs if it has any. */
+/**
+ * True if the member has started at least once. At its first start it publishes its version, and its client
+ * URLs if it has any.
+ */
 export function hasEverStarted({ clientUrls, clusterVersionMax }: ClusterMember): boolean {
   return clientUrls.length > 0 || clusterVersionMax !== undefined;
 }
 
-/** Whether a revision jump is pending. Clients may then know the next revisions from writes that were lost, so the state must not be served. */
+/**
+ * Whether a revision jump is pending. Clients may then know the next revisions from writes that were lost, so
+ * the state must not be served.
+ */
 export function hasPendingRevisionJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;
 }
 
 /** The membership's data about the witness, besides the witness keys in its configuration. */
 export interface WitnessSetting {
-  /** The address of the witness store, in which new objects are created. It is empty if an operator has removed the witness, and `--witness` doesn't bring it back then. It is `undefined` after `--force-new-cluster` or a failover, and `--witness` then decides again. */
+  /**
+   * The address of the witness store, in which new objects are created. It is empty if an operator has
+   * removed the witness, and `--witness` doesn't bring it back then. It is `undefined` after
+   * `--force-new-cluster` or a failover, and `--witness` then decides again.
+   */
   readonly address?: string | undefined;
-  /** The most recent witness keys that the voters no longer use, oldest first. They are replicated, because any later leader may be the one that can delete their objects. */
+  /**
+   * The most recent witness keys that the voters no longer use, oldest first. They are replicated, because
+   * any later leader may be the one that can delete their objects.
+   */
   readonly formerObjects: readonly string[];
 }
 
@@ -96,15 +134,18 @@ export interface MembershipRequest {
 }
 
 export type MembershipChange =
-  /** Bootstraps the cluster with its initial members, all of them voters. It has no effect if the cluster is already bootstrapped. */
+  /**
+   * Bootstraps the cluster with its initial members, all of them voters. It has no effect if the cluster is
+   * already bootstrapped.
+   */
   | { readonly kind: "found"; readonly clusterId: bigint; readonly members: readonly ClusterMember[] }
   | {
       readonly kind: "add";
       readonly member: ClusterMember;
       readonly role: MemberRole;
       /**
-       * The request is refused if there are already this many learners. It is the proposer's option, so that all members decide
-       * alike.
+       * The request is refused if there are already this many learners. It is the proposer's option, so that
+       * all members decide alike.
        */
       readonly learnersMax: number;
     }
@@ -113,7 +154,10 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /** Sets the attributes that a member publishes. Its `--standby` applies only if it is a learner without a `standing`. */
+  /**
+   * Sets the attributes that a member publishes. Its `--standby` applies only if it is a learner without a
+   * `standing`.
+   */
   | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
@@ -124,8 +168,9 @@ export type MembershipChange =
       readonly site?: string | undefined;
     })
   /**
-   * The quorum is lost for good, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
-   * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
+   * The quorum is lost for good, so the cluster starts again as cluster `clusterId` with this one member. It
+   * is never proposed: `--force-new-cluster` writes it into the log of the survivor, where it counts as
+   * committed.
    */
   | {
       readonly kind: "refound";
@@ -134,9 +179,16 @@ export type MembershipChange =
       /** If set, the new cluster must make a revision jump before it serves. */
       readonly jumps?: true;
     }
-  /** The revision jump, which the leader adds if one is pending. The cluster continues at `revision`, and everything before it is compacted. Without a pending jump the entry has no effect. */
+  /**
+   * The revision jump, which the leader adds if one is pending. The cluster continues at `revision`, and
+   * everything before it is compacted. Without a pending jump the entry has no effect.
+   */
   | { readonly kind: "jump"; readonly revision: number }
-  /** A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound", it is written into that member's log, and never proposed. The members at `sites` become voters as they rejoin. Without sites, the former voters do. */
+  /**
+   * A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first.
+   * Like "refound", it is written into that member's log, and never proposed. The members at `sites` become
+   * voters as they rejoin. Without sites, the former voters do.
+   */
   | {
       readonly kind: "recover";
       readonly clusterId: bigint;
@@ -145,10 +197,16 @@ export type MembershipChange =
       readonly sites: readonly string[];
     }
   | HealingChange
-  /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
+  /**
+   * These members become the only voters, and the other voters become standbys. Finished when "leave-joint"
+   * is applied.
+   */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
   | OldFailover
-  /** Sets the address of the witness store, and replaces the voters' witness key by `object`. No other change sets a witness key, so new voters begin without one. Finished when "leave-joint" is applied. */
+  /**
+   * Sets the address of the witness store, and replaces the voters' witness key by `object`. No other change
+   * sets a witness key, so new voters begin without one. Finished when "leave-joint" is applied.
+   */
   | { readonly kind: "witness"; readonly address: string; readonly object?: string }
   /** Added by the leader, if every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
@@ -157,7 +215,10 @@ export type MembershipChange =
 
 /** The membership changes of automatic healing. `at` is the time of the {@link Departure}. */
 export type HealingChange =
-  /** Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is replaced. */
+  /**
+   * Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is
+   * replaced.
+   */
   | {
       readonly kind: "admit";
       readonly member: ClusterMember;
@@ -184,7 +245,10 @@ export function isLearner(membership: Membership, id: MemberId): boolean {
   return membership.configuration.learners.includes(id);
 }
 
-/** Whether a member's `--standby` takes effect. It doesn't for a voter, nor for a learner that healing has other plans for. */
+/**
+ * Whether a member's `--standby` takes effect. It doesn't for a voter, nor for a learner that healing has
+ * other plans for.
+ */
 export function becomesStandby(
   membership: Membership,
   member: ClusterMember,
@@ -193,7 +257,10 @@ export function becomesStandby(
   return hasFlag === true && isLearner(membership, member.id) && member.standing === undefined;
 }
 
-/** Returns the members that become voters when the cluster switches to `site`. Spares and plain learners stay what they are. */
+/**
+ * Returns the members that become voters when the cluster switches to `site`. Spares and plain learners stay
+ * what they are.
+ */
 export function votersAt(membership: Membership, site: string): ClusterMember[] {
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }

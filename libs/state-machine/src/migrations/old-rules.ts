@@ -1,9 +1,10 @@
 /**
  * The rules for applying entries under the cluster versions 1 to 11.
  *
- * A leader raises the version to 12 before it takes writes. Entries from before that raise must still have the effects that they had on
- * every other member. They can't be migrated when a store is opened: a stopped log has entries whose commit is unknown, a leader of 0.4.0
- * still sends such entries, and every cluster is bootstrapped under version 1.
+ * A leader raises the version to 12 before it takes writes. Entries from before that raise must still have
+ * the effects that they had on every other member. They can't be migrated when a store is opened: a stopped
+ * log has entries whose commit is unknown, a leader of 0.4.0 still sends such entries, and every cluster is
+ * bootstrapped under version 1.
  *
  * No other code compares a version below 13.
  */
@@ -12,14 +13,25 @@ import type { MemberId } from "@quorate/raft";
 /** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
-/** The lowest version under which a leader takes writes. Every member can apply it, so the raise waits for nobody. */
+/**
+ * The lowest version under which a leader takes writes. Every member can apply it, so the raise waits for
+ * nobody.
+ */
 export const CLUSTER_VERSION_MIN = 12;
 
-/** The behaviour that differs between cluster versions. From {@link CLUSTER_VERSION_MIN} on, all flags are true. */
+/**
+ * The behaviour that differs between cluster versions. From {@link CLUSTER_VERSION_MIN} on, all flags are
+ * true.
+ */
 export interface ApplyRules {
-  /** An alarm CORRUPT refuses writes only if no majority of healthy members is left. Otherwise every such alarm does. */
+  /**
+   * An alarm CORRUPT refuses writes only if no majority of healthy members is left. Otherwise every such
+   * alarm does.
+   */
   readonly toleratesCorruptMinority: boolean;
-  /** The membership row holds the versions of the cluster and of its members. The effect hash covers that row. */
+  /**
+   * The membership row holds the versions of the cluster and of its members. The effect hash covers that row.
+   */
   readonly storesVersions: boolean;
   /** A write is refused if its response would exceed the limit of clients. */
   readonly limitsResponses: boolean;

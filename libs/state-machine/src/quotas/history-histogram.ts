@@ -1,11 +1,22 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** The maximum number of buckets. With one more, the two smallest neighbours are merged. So a merged bucket has at most an eighth of the history. */
+/**
+ * The maximum number of buckets. With one more, the two smallest neighbours are merged. So a merged bucket
+ * has at most an eighth of the history.
+ */
 const BUCKETS_MAX = 16;
 
-/** A histogram of the size of a prefix's history, by revision. It shows what a compaction frees without reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket counts in full until its revision is compacted. */
+/**
+ * A histogram of the size of a prefix's history, by revision. It shows what a compaction frees without
+ * reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket
+ * counts in full until its revision is compacted.
+ */
 export class HistoryHistogram {
-  /** Two numbers for each bucket, oldest first: its last revision, and the bytes of the versions that were superseded after the previous bucket and up to that revision. The array is flat, because with thousands of quotas an object for each bucket would cost each put CPU cache misses. */
+  /**
+   * Two numbers for each bucket, oldest first: its last revision, and the bytes of the versions that were
+   * superseded after the previous bucket and up to that revision. The array is flat, because with thousands
+   * of quotas an object for each bucket would cost each put CPU cache misses.
+   */
   readonly flatBuckets: number[] = [];
 
   bytesAfter(compactRevision: Revision): number {

@@ -17,7 +17,10 @@ interface Entry<Value> extends PrefixEntry<Value> {
 /** Values by prefix, in key order. One binary search finds all prefixes of a key. */
 export class PrefixTable<Value> {
   readonly #entries: Entry<Value>[] = [];
-  /** The cached result of the last `longestMatch`. Each put looks its key up twice: for the check, and for the accounting. */
+  /**
+   * The cached result of the last `longestMatch`. Each put looks its key up twice: for the check, and for the
+   * accounting.
+   */
   #lastMatch: { readonly name: string; readonly entry: Entry<Value> | undefined } | undefined;
 
   get size(): number {
@@ -71,7 +74,10 @@ export class PrefixTable<Value> {
     for (; index < this.#entries.length; index += 1) yield this.#entries[index]!.value;
   }
 
-  /** Finds the longest prefix of `name`. Each prefix of `name` is also a prefix of the last entry that doesn't sort after it, so only that entry's parents are searched. */
+  /**
+   * Finds the longest prefix of `name`. Each prefix of `name` is also a prefix of the last entry that doesn't
+   * sort after it, so only that entry's parents are searched.
+   */
   #longestMatch(name: string, countUpTo: number): Entry<Value> | undefined {
     let entry = countUpTo === 0 ? undefined : this.#entries[countUpTo - 1];
     while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.parent;

@@ -98,7 +98,8 @@ export class QuotaAccount {
   }
 
   /**
-   * Checks a request that puts keys into the prefix against the limits, and returns the error if it exceeds one.
+   * Checks a request that puts keys into the prefix against the limits, and returns the error if it exceeds
+   * one.
    *
    * @param updatesObject Whether the request only updates one Kubernetes object.
    */
@@ -116,7 +117,8 @@ export class QuotaAccount {
     if (historyBytes === undefined) return undefined;
     const history = this.history.bytesAfter(compactRevision);
     if (history < historyBytes) return undefined;
-    // Writes that shrink the prefix are allowed. But a loop that takes one byte off a large value could fill the store with history. So, far above the limit, a write must free as much as it puts.
+    // Writes that shrink the prefix are allowed. But a loop that takes one byte off a large value could fill
+    // the store with history. So, far above the limit, a write must free as much as it puts.
     const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
     const mayMarkDeletion =
@@ -131,7 +133,10 @@ export class QuotaAccount {
     return { code: "quota-exceeded", prefix, user, name, limit: this.limits[name]!, use, added };
   }
 
-  /** Returns the compact revision that would bring the history down to half of its limit, or `undefined` while less than three quarters of the limit are used. */
+  /**
+   * Returns the compact revision that would bring the history down to half of its limit, or `undefined` while
+   * less than three quarters of the limit are used.
+   */
   suggestCompactRevision(compactRevision: Revision): Revision | undefined {
     const { historyBytes } = this.limits;
     if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
@@ -139,7 +144,10 @@ export class QuotaAccount {
     return this.history.revisionLeaving(historyBytes / 2);
   }
 
-  /** Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
+  /**
+   * Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is
+   * reserved for updates that set a deletion timestamp, so that other updates can't use it up.
+   */
   #mayOverdraw(bytes: number): boolean {
     const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_TIMESTAMP_BYTES ? 4 : 8);
     return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;

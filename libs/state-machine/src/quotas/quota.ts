@@ -1,18 +1,25 @@
 import { crc32, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 
-// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing one needs a new cluster version.
+// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing
+// one needs a new cluster version.
 
 export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
 export const QUOTA_LIMIT_MAX = 2 ** 50;
-/** The bytes that a version in the history counts besides its key and value. It is about the overhead of its rows. */
+/**
+ * The bytes that a version in the history counts besides its key and value. It is about the overhead of its
+ * rows.
+ */
 export const VERSION_OVERHEAD_BYTES = 64;
 /** The default limit of history, as a multiple of the limit of bytes. */
 const HISTORY_PER_BYTE = 4;
 const HISTORY_BYTES_MIN = 16 * 1024;
 
-/** The limits in their stored order, with their names in the API and the kind of subject to which each applies. */
+/**
+ * The limits in their stored order, with their names in the API and the kind of subject to which each
+ * applies.
+ */
 const LIMITS = {
   bytes: { label: "bytes", of: "prefix" },
   keys: { label: "keys", of: "prefix" },
@@ -63,7 +70,9 @@ export interface QuotaQuery extends QuotaSubject {
   readonly from: Uint8Array;
   /** The maximum number of quotas in the page. 0 means as many as a page may have. */
   readonly limit: number;
-  /** For gateways: returns only the quotas for which {@link isLiveQuota} is true, without a permission check. */
+  /**
+   * For gateways: returns only the quotas for which {@link isLiveQuota} is true, without a permission check.
+   */
   readonly isLiveOnly: boolean;
 }
 
@@ -128,12 +137,18 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   return undefined;
 }
 
-/** True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live* limits, so the services that see the requests do. */
+/**
+ * True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live*
+ * limits, so the services that see the requests do.
+ */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }
 
-/** Returns a digest of a live quota, and 0 for other quotas. The sum over all quotas shows whether two sets of live quotas are equal. */
+/**
+ * Returns a digest of a live quota, and 0 for other quotas. The sum over all quotas shows whether two sets of
+ * live quotas are equal.
+ */
 export function liveQuotaDigest({ prefix, user, limits }: QuotaDefinition): number {
   if (!isLiveQuota(limits)) return 0;
   return 1 + crc32(prefix, crc32(utf8([user, ...QUOTA_LIMIT_NAMES.map((name) => limits[name])].join())));

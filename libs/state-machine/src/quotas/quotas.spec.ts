@@ -46,7 +46,11 @@ class Store extends StateFixture {
     return outcome.ok ? undefined : outcome.error;
   }
 
-  /** Applies one entry. @returns For each command "ok", the limit that refused it, or the code of its error. */
+  /**
+   * Applies one entry.
+   *
+   * @returns For each command "ok", the limit that refused it, or the code of its error.
+   */
   run(...commands: Command[]): string[] {
     return this.apply([this.entry(...commands)]).outcomes[0]!.map((outcome) =>
       outcome.ok ? "ok" : outcome.error.code === "quota-exceeded" ? outcome.error.name : outcome.error.code,

@@ -21,20 +21,29 @@ import {
 import { accountKey, encodeAccount, ownerKey, storedAccounts, storedOwners } from "./quota-rows";
 import type { CheckedStore } from "./write-check";
 
-/** How many keys one "count" command counts, which takes some milliseconds. Changing the number needs a new cluster version. */
+/**
+ * How many keys one "count" command counts, which takes some milliseconds. Changing the number needs a new
+ * cluster version.
+ */
 export const ROWS_PER_COUNT_COMMAND = 4000;
 
 /** Scratch memory for the key and the row that are passed to a hash or a batch. */
 const KEY_SCRATCH = new ScratchMemory();
 const ROW_SCRATCH = new ScratchMemory();
 
-/** The quotas and their use. They are replicated state, and all are kept in memory. docs/internals/quotas.md explains them. */
+/**
+ * The quotas and their use. They are replicated state, and all are kept in memory. docs/internals/quotas.md
+ * explains them.
+ */
 export class Quotas implements KeySizeListener {
   readonly prefixes = new PrefixTable<QuotaAccount>();
   readonly users = new PrefixTable<QuotaAccount>();
   /** The sum of `liveQuotaDigest` over all quotas. */
   liveDigest = 0;
-  /** A compaction up to this revision would free history in the prefixes that are close to their history limit. It is only advisory, and may differ between members. */
+  /**
+   * A compaction up to this revision would free history in the prefixes that are close to their history
+   * limit. It is only advisory, and may differ between members.
+   */
   reliefRevision = 0 as Revision;
   readonly #owners = new Map<LeaseId, QuotaAccount>();
   readonly #counting = new Set<QuotaAccount>();
@@ -193,7 +202,10 @@ export class Quotas implements KeySizeListener {
     this.#removed.add(account);
   }
 
-  /** Counts more keys of the unfinished prefixes. It iterates over the table, because the order of `#counting` differs after a restart. */
+  /**
+   * Counts more keys of the unfinished prefixes. It iterates over the table, because the order of `#counting`
+   * differs after a restart.
+   */
   #count(view: ReadView): void {
     let rowsLeft = this.countedRows;
     for (const account of this.prefixes.from(EMPTY_BYTES)) {

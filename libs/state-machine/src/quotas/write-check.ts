@@ -22,7 +22,10 @@ export interface CheckedStore {
   readonly compactRevision: Revision;
 }
 
-/** Checks a put against the quotas of its prefixes, and returns the error of the longest prefix whose limit it exceeds. */
+/**
+ * Checks a put against the quotas of its prefixes, and returns the error of the longest prefix whose limit it
+ * exceeds.
+ */
 export function checkPutQuota(
   prefixes: PrefixTable<QuotaAccount>,
   store: CheckedStore,
@@ -40,7 +43,10 @@ export function checkPutQuota(
   return undefined;
 }
 
-/** Checks a transaction against the quotas. For each prefix, the net effect of the whole transaction counts. Deleted keys are read only if the puts alone exceed a limit. */
+/**
+ * Checks a transaction against the quotas. For each prefix, the net effect of the whole transaction counts.
+ * Deleted keys are read only if the puts alone exceed a limit.
+ */
 export function checkTxnQuota(
   prefixes: PrefixTable<QuotaAccount>,
   store: CheckedStore,
@@ -65,7 +71,10 @@ export function checkTxnQuota(
   return undefined;
 }
 
-/** True if the transaction updates one Kubernetes object. An API server writes with a transaction whose success branch has only the put. */
+/**
+ * True if the transaction updates one Kubernetes object. An API server writes with a transaction whose
+ * success branch has only the put.
+ */
 function putsOneObject({ success }: TxnRequest, path: TxnPath): boolean {
   const op = path[0] === true && success.length === 1 ? success[0] : undefined;
   return op?.kind === "put" && isKubernetesObject(op.request.value);
@@ -79,7 +88,10 @@ interface PutKey {
   written: number;
 }
 
-/** Computes how a transaction changes the usage of each prefix. The result doesn't yet subtract the stored keys in `deletions`. */
+/**
+ * Computes how a transaction changes the usage of each prefix. The result doesn't yet subtract the stored
+ * keys in `deletions`.
+ */
 function computeUsageDeltas(
   prefixes: PrefixTable<QuotaAccount>,
   view: ReadView,

@@ -12,7 +12,9 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/** A row that must be equal on all members, but that they can't derive identically from their own etcd data. */
+/**
+ * A row that must be equal on all members, but that they can't derive identically from their own etcd data.
+ */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -64,7 +66,10 @@ export class LoadedState {
     batch.write({ sync: false });
   }
 
-  /** Returns a hash over the index, all readable versions, and the ids of the leases. It may be called only before `seal` or `adopt`. */
+  /**
+   * Returns a hash over the index, all readable versions, and the ids of the leases. It may be called only
+   * before `seal` or `adopt`.
+   */
   hash(): number {
     const { index, revision, compactRevision } = this.position;
     const versions = this.#hash.hashFrom(this.#store, compactRevision);
@@ -76,8 +81,8 @@ export class LoadedState {
    * Makes the state durable.
    *
    * @param seed The first effect hash of the new cluster.
-   * @returns The rows for `adopt`: leases, users, alarms, members and the position. Members of etcd may differ in these, for example in the
-   * salts of passwords.
+   * @returns The rows for `adopt`: leases, users, alarms, members and the position. Members of etcd may
+   *   differ in these, for example in the salts of passwords.
    */
   seal(seed: number): readonly SharedRow[] {
     const position = { ...this.position, effectHash: seed };

@@ -42,8 +42,9 @@ export interface LoadingSums {
 }
 
 /**
- * A hash of all readable versions that is kept up to date while a store is loaded, so that members can compare their stores without
- * reading them. It is made of sums, and so doesn't depend on which compacted versions a member has seen.
+ * A hash of all readable versions that is kept up to date while a store is loaded, so that members can
+ * compare their stores without reading them. It is made of sums, and so doesn't depend on which compacted
+ * versions a member has seen.
  */
 export class LoadingHash implements LoadingSums {
   current: number;
@@ -56,7 +57,10 @@ export class LoadingHash implements LoadingSums {
     this.ended = ended;
   }
 
-  /** Records a change at revision `main`, which supersedes one version and creates another. Either hash may be missing. */
+  /**
+   * Records a change at revision `main`, which supersedes one version and creates another. Either hash may be
+   * missing.
+   */
   recordChange(main: number, supersededHash: number | undefined, newHash: number | undefined): void {
     this.current = (this.current + (newHash ?? 0) - (supersededHash ?? 0)) >>> 0;
     if (supersededHash === undefined) return;

@@ -9,7 +9,11 @@ const BUFFERED_LEASES_MAX = 100_000;
 
 type Rows = Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>;
 
-/** Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only those of the last backup matter. They are kept in memory, because restoring a day of continuous backup would otherwise write and delete them 86,400 times. */
+/**
+ * Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only those
+ * of the last backup matter. They are kept in memory, because restoring a day of continuous backup would
+ * otherwise write and delete them 86,400 times.
+ */
 export class ReplacedRows {
   #meta: Rows = new Map();
   /** A lease that has ended has an empty value, until `flush`. */

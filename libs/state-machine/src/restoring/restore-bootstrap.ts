@@ -1,13 +1,16 @@
 import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, Membership } from "../membership/membership";
 
-/** Describes the new cluster that is bootstrapped from a restored state. It must be the same for all its members. */
+/**
+ * Describes the new cluster that is bootstrapped from a restored state. It must be the same for all its
+ * members.
+ */
 export interface RestoreBootstrap {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
   /**
-   * The first effect hash, 32 bits. It is a digest of the restored data and options. So members that were restored
-   * from different data have different effect hashes.
+   * The first effect hash, 32 bits. It is a digest of the restored data and options. So members that were
+   * restored from different data have different effect hashes.
    */
   readonly seed: number;
   /** Added to the revision. Everything before the new revision is compacted. 0: no change. */
@@ -16,7 +19,10 @@ export interface RestoreBootstrap {
   readonly jumpAbove?: number | undefined;
 }
 
-/** Returns the membership of the new cluster. All members vote. Former members count as removed, so they never come back under their ids, and unfinished changes are dropped. */
+/**
+ * Returns the membership of the new cluster. All members vote. Former members count as removed, so they never
+ * come back under their ids, and unfinished changes are dropped.
+ */
 export function bootstrapMembership(
   former: Membership,
   { clusterId, members, jumpAbove }: RestoreBootstrap,

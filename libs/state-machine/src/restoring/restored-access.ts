@@ -24,7 +24,10 @@ export function withAccessRows(access: AuthAndQuotas, { keys, values }: Restored
   return { auth, quotas: [...access.quotas, ...quotas] };
 }
 
-/** Replaces the store's users, roles and quotas. The quotas must be counted afterwards. The restored leases then count against no user's quota. */
+/**
+ * Replaces the store's users, roles and quotas. The quotas must be counted afterwards. The restored leases
+ * then count against no user's quota.
+ */
 export function replaceAccess(store: RestoringStore, { auth, quotas }: AuthAndQuotas): void {
   store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
   const batch = store.batch();

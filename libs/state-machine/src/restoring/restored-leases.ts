@@ -5,14 +5,16 @@ import { ALL_ATTACHMENTS, attachmentKey, encodeRecord, recordKey } from "../leas
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
 /**
- * The TTL in seconds of a lease that was granted and ended between two backups. No backup has it, so only its id is known, from its
- * keys. A client that still uses the lease renews it within an hour, and the keys of other leases don't stay for ever.
+ * The TTL in seconds of a lease that was granted and ended between two backups. No backup has it, so only its
+ * id is known, from its keys. A client that still uses the lease renews it within an hour, and the keys of
+ * other leases don't stay for ever.
  */
 export const RESTORED_LEASE_TTL_SECONDS = 3600;
 const BATCH_ROWS = 1000;
 
 /**
- * Attaches exactly the existing keys to their leases and creates missing leases. Reads all of `latest`, and yields now and then.
+ * Attaches exactly the existing keys to their leases and creates missing leases. Reads all of `latest`, and
+ * yields now and then.
  *
  * @param sequence The grant sequence of created leases.
  */

@@ -6,7 +6,10 @@ import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
-/** Recounts the usage of all prefixes. A backup has the usage as of its end, but the restored keys may be those of an earlier revision. */
+/**
+ * Recounts the usage of all prefixes. A backup has the usage as of its end, but the restored keys may be
+ * those of an earlier revision.
+ */
 export function* recountQuotas(store: RestoringStore, revision: Revision): Generator<void, void> {
   const keys = new ScratchMemory();
   const rows = new ScratchMemory();

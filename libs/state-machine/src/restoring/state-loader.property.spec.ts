@@ -24,8 +24,8 @@ const RUNS = Number(process.env["PROPERTY_RUNS"] ?? 200);
 jest.setTimeout(120_000);
 
 /**
- * Returns the rows that etcd keeps: all changes after the compact revision, and of each key the version that is readable there. Later
- * versions of etcd also keep a delete exactly at that revision.
+ * Returns the rows that etcd keeps: all changes after the compact revision, and of each key the version that
+ * is readable there. Later versions of etcd also keep a delete exactly at that revision.
  *
  * @param done etcd deletes by revision. This is the last one that it has looked at.
  */
@@ -42,8 +42,9 @@ function keptByEtcd(events: readonly Event[], compactRevision: number, done: num
 }
 
 /**
- * Only its own lessor knows the sequence of a lease, and a loaded lease gets a new one. So entries behind the state must not name earlier
- * leases by the sequences of the source, which could match one of the two by chance.
+ * Only its own lessor knows the sequence of a lease, and a loaded lease gets a new one. So entries behind the
+ * state must not name earlier leases by the sequences of the source, which could match one of the two by
+ * chance.
  */
 function withoutSequencesUpTo(index: number, command: Command): Command {
   const unknown = <T extends { readonly sequence: number }>(of: T): T =>
@@ -99,7 +100,8 @@ describe("a state that is loaded from an etcd store", () => {
           write((batch) => machine.apply(rest, batch));
           expectAlike(machine, source.machine);
           const from = Math.max(source.machine.position.compactRevision, 0) as Revision;
-          // Of a key that one transaction changes twice, etcd keeps only the last change at the compact revision.
+          // Of a key that one transaction changes twice, etcd keeps only the last change at the compact
+          // revision.
           const lost = new Set(events.filter((event) => !kept.includes(event)).map(positionText));
           const eventText = ({ kind, main, sub, kv }: Event): string =>
             [kind, main, sub, binaryString(kv.key), kv.version, kv.createRevision, kv.lease].join();
@@ -192,7 +194,10 @@ describe("a state that is loaded in rounds, while etcd writes and compacts", () 
 
 const OPTIONS = { layout: layoutOfFormat(3, 1) };
 
-/** Loads what etcd still has behind the loader's revision. A whole round also forgets the keys whose rows etcd has lost, and compacts. */
+/**
+ * Loads what etcd still has behind the loader's revision. A whole round also forgets the keys whose rows etcd
+ * has lost, and compacts.
+ */
 function loadRound(
   loader: StateLoader<number>,
   source: StateFixture,

@@ -58,8 +58,9 @@ export interface StateLoaderOptions {
 }
 
 /**
- * A loaded store has this format until its first entry is applied. The format is part of what all members of a takeover must have alike,
- * and prepared data are continued in their layout. So another format needs a new `FORMATS.prepared`.
+ * A loaded store has this format until its first entry is applied. The format is part of what all members of
+ * a takeover must have alike, and prepared data are continued in their layout. So another format needs a new
+ * `FORMATS.prepared`.
  */
 const LOADED_FORMAT = 3;
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
@@ -72,7 +73,10 @@ export interface LoadOptions<Progress> {
   readonly progress: Progress;
 }
 
-/** The key of a JSON row of `meta` with the loader's state. It is also the prefix of all other rows that exist only during the loading. */
+/**
+ * The key of a JSON row of `meta` with the loader's state. It is also the prefix of all other rows that exist
+ * only during the loading.
+ */
 const LOADING_ROW_KEY = utf8("loading");
 
 interface LoadingRow<Progress> extends LoadingSums {
@@ -87,7 +91,8 @@ interface LoadingRow<Progress> extends LoadingSums {
  *   load(…), removeKeys(…), compactStep(…) …      finish(…)
  * ```
  *
- * Each call before `finish` writes one batch, so another loader can go on with the store after a crash. `finish` reads no keys.
+ * Each call before `finish` writes one batch, so another loader can go on with the store after a crash.
+ * `finish` reads no keys.
  *
  * @template Progress The caller's resume point. It is stored in JSON, in the same batch as the changes.
  */
@@ -150,7 +155,10 @@ export class StateLoader<Progress> {
     this.#write(batch);
   }
 
-  /** Removes keys that etcd has deleted, if a compaction took the deletes away before they were loaded. Each key must be named once. */
+  /**
+   * Removes keys that etcd has deleted, if a compaction took the deletes away before they were loaded. Each
+   * key must be named once.
+   */
   removeKeys(keys: readonly Uint8Array[]): void {
     if (keys.length === 0) return;
     const batch = this.#store.batch();
@@ -234,7 +242,9 @@ export class StateLoader<Progress> {
   }
 
   /**
-   * Handles gaps that a compaction has left in etcd's history. A put that doesn't follow the known version of its key shows that this version was superseded in a gap. It must not stay readable until the put, so it is removed, as it was in etcd.
+   * Handles gaps that a compaction has left in etcd's history. A put that doesn't follow the known version of
+   * its key shows that this version was superseded in a gap. It must not stay readable until the put, so it
+   * is removed, as it was in etcd.
    *
    * @returns The changes without those before a gap of their key.
    */
@@ -262,7 +272,10 @@ export class StateLoader<Progress> {
     this.#storedBytes += attachments * (ATTACHMENT_BYTES + key.length);
   }
 
-  /** Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The attachments of existing leases are skipped by a seek. */
+  /**
+   * Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The attachments of
+   * existing leases are skipped by a seek.
+   */
   #detachFromMissing(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
     using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {

@@ -51,7 +51,10 @@ function member(
   return state;
 }
 
-/** The members whose backups form a chain, the full one first. A member that can't continue the chain begins a new one. */
+/**
+ * The members whose backups form a chain, the full one first. A member that can't continue the chain begins a
+ * new one.
+ */
 function chainOf(
   entries: readonly CommittedEntry[],
   plan: readonly (readonly [number, Habits])[],
@@ -69,7 +72,10 @@ function chainOf(
   return chain;
 }
 
-/** "all": each backup has all leases. "changed": as in a continuous backup. "overlapping": it also begins at the backup before the last. */
+/**
+ * "all": each backup has all leases. "changed": as in a continuous backup. "overlapping": it also begins at
+ * the backup before the last.
+ */
 const styles = fc.constantFrom("all", "changed", "overlapping");
 
 function restore(

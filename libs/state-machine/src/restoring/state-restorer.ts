@@ -36,7 +36,9 @@ import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
-/** How many changes are replayed at once, which takes some milliseconds. A single transaction may be larger. */
+/**
+ * How many changes are replayed at once, which takes some milliseconds. A single transaction may be larger.
+ */
 const REPLAY_LIMITS = { changes: 2000, bytes: 4 * 1024 * 1024 };
 
 /** The columns that `finish` rewrites, so that their size is counted afterwards. */
@@ -65,8 +67,9 @@ export interface StateRestorerOptions {
  *   begin("full")  rows…  end()      begin("incremental")  rows…  end()      …      finish()
  * ```
  *
- * The rows of the full backup are copied. The changes of an incremental one are replayed, and its leases and compact revision
- * replace the old ones. Members have different batches, so an incremental backup may begin with changes that are already there.
+ * The rows of the full backup are copied. The changes of an incremental one are replayed, and its leases and
+ * compact revision replace the old ones. Members have different batches, so an incremental backup may begin
+ * with changes that are already there.
  *
  * The state is valid only after `finish` has returned. After an exception the store must be deleted.
  */
@@ -86,7 +89,10 @@ export class StateRestorer {
   #changedBytes = 0;
   /** The revision that the store has, without `#changes`. */
   #storedRevision = 0 as Revision;
-  /** The size of {@link INCREMENTALLY_COUNTED_COLUMNS}, which saves a pass over all rows. `undefined`: unknown. */
+  /**
+   * The size of {@link INCREMENTALLY_COUNTED_COLUMNS}, which saves a pass over all rows. `undefined`:
+   * unknown.
+   */
   #countedBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
@@ -111,7 +117,8 @@ export class StateRestorer {
 
   /**
    * @throws {RestoreError} This build doesn't know such rows.
-   * @throws {ReplayMismatchError} Changes don't follow those before them. This may show only in a later call, up to `finish`.
+   * @throws {ReplayMismatchError} Changes don't follow those before them. This may show only in a later call,
+   *   up to `finish`.
    * @throws {UnsupportedVersionError} A newer build wrote them.
    */
   rows(rows: RestoredRows): void {
@@ -152,9 +159,11 @@ export class StateRestorer {
   }
 
   /**
-   * Repairs leases, finishes the compaction, and applies `bootstrap` if the state is for a new cluster. It yields between steps, so that a backup agent can continue its backups while it verifies one.
+   * Repairs leases, finishes the compaction, and applies `bootstrap` if the state is for a new cluster. It
+   * yields between steps, so that a backup agent can continue its backups while it verifies one.
    *
-   * @param compactionWork The work of one compaction step. Each step reads more than it needs, so large steps take a third of the time.
+   * @param compactionWork The work of one compaction step. Each step reads more than it needs, so large steps
+   *   take a third of the time.
    * @returns The position of the state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
@@ -218,7 +227,10 @@ export class StateRestorer {
     return new KeyValueHash(this.#store, this.#revision, compacted);
   }
 
-  /** Writes all changes so far. The store then has their whole history, of which `finish` would compact the older part. */
+  /**
+   * Writes all changes so far. The store then has their whole history, of which `finish` would compact the
+   * older part.
+   */
   flush(): void {
     this.#replay();
     this.#replaced.flush();
@@ -266,7 +278,9 @@ export class StateRestorer {
     if (this.#changes.length > 0) this.#changedBytes += row.length;
   }
 
-  /** Replays the buffered changes together, because one lookup of many keys costs far less than one for each. */
+  /**
+   * Replays the buffered changes together, because one lookup of many keys costs far less than one for each.
+   */
   #replay(): void {
     const changes = this.#changes;
     if (changes.length === 0) return;

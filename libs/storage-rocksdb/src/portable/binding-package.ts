@@ -46,8 +46,9 @@ export function cacheError(cause: unknown): Error {
 }
 
 /**
- * Returns the directory of the binding's package in the cache, and fetches it first if need be. The package's install script fails wherever
- * its prebuilt file doesn't run. npm then leaves the package out, since it is optional.
+ * Returns the directory of the binding's package in the cache, and fetches it first if need be. The package's
+ * install script fails wherever its prebuilt file doesn't run. npm then leaves the package out, since it is
+ * optional.
  */
 export function fetchBinding(): string {
   const directory = join(cacheDirectory("sources"), "package");

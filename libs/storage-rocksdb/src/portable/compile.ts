@@ -21,7 +21,8 @@ export interface CrossTools {
 }
 
 /**
- * Returns the path of the portable engine in the user's cache. If it isn't there, this call compiles it, and says so on standard error.
+ * Returns the path of the portable engine in the user's cache. If it isn't there, this call compiles it, and
+ * says so on standard error.
  *
  * @throws {Error} It can't be compiled.
  */
@@ -86,7 +87,10 @@ function prepareDirectory(
   renameSync(temporaryPath, join(directory, "Makefile"));
 }
 
-/** Returns the name and version of the distribution, which are part of the cache key. A home directory or a CI cache may be shared with an older system. */
+/**
+ * Returns the name and version of the distribution, which are part of the cache key. A home directory or a CI
+ * cache may be shared with an older system.
+ */
 function systemRelease(): string {
   const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
   return text.match(/^(?:VERSION_)?ID=.*/gm)?.join() ?? "";

@@ -1,12 +1,14 @@
-// How the portable engine is compiled. The package's own recipe works only on its makers' machines: it passes flags for AMD's Zen to
-// every compiler, and wants seven libraries at fixed paths. This one compiles the same files, unchanged, and needs only zstd.
+// How the portable engine is compiled. The package's own recipe works only on its makers' machines: it passes
+// flags for AMD's Zen to every compiler, and wants seven libraries at fixed paths. This one compiles the same
+// files, unchanged, and needs only zstd.
 import { hash } from "node:crypto";
 
 export type Architecture = "x64" | "arm64";
 
 const PROCESSOR_FLAGS: Record<Architecture, string> = {
   x64: "-march=x86-64-v2",
-  // RocksDB asks the processor before it uses these two extensions. The binding was written where `char` has a sign.
+  // RocksDB asks the processor before it uses these two extensions. The binding was written where `char` has
+  // a sign.
   arm64: "-march=armv8-a+crc+crypto -fsigned-char",
 };
 const DEFINES = [
@@ -38,21 +40,28 @@ const INCLUDES = [
 /** Matches the source files that are not compiled. The binding reaches only one file in these directories. */
 const UNUSED_SOURCES =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
-/** The compiler spends most of its time on headers, so it gets several files as one. With ten, it needs up to 1.2 GiB. */
+/**
+ * The compiler spends most of its time on headers, so it gets several files as one. With ten, it needs up to
+ * 1.2 GiB.
+ */
 const FILES_PER_PART = 10;
 
-/** Returns a name that changes with the recipe, and with the `system` whose libraries the compiled file needs. */
+/**
+ * Returns a name that changes with the recipe, and with the `system` whose libraries the compiled file needs.
+ */
 export function recipeName(architecture: Architecture, system: string): string {
   const recipe = [makefile(architecture, ""), UNUSED_SOURCES, FILES_PER_PART, system].join();
   return `${architecture}-${hash("sha256", recipe).slice(0, 8)}`;
 }
 
 /**
- * Returns the rules that make `engine.node`. They expect links to the packages beside them, because `make` can't cope with a space
- * in a path. Each file gets its name only when it is complete and on disk, so the next attempt goes on where one was cut off.
+ * Returns the rules that make `engine.node`. They expect links to the packages beside them, because `make`
+ * can't cope with a space in a path. Each file gets its name only when it is complete and on disk, so the
+ * next attempt goes on where one was cut off.
  *
- * Node has a zstd of its own version and offers its functions to every library. So zstd is linked in and hidden. Debian compiles
- * that zstd for programs, which have their own `stderr`, so this library gets one too.
+ * Node has a zstd of its own version and offers its functions to every library. So zstd is linked in and
+ * hidden. Debian compiles that zstd for programs, which have their own `stderr`, so this library gets one
+ * too.
  *
  * @param gyp The text of the package's `rocksdb.gyp`, which lists RocksDB's files.
  */

@@ -10,7 +10,9 @@ export interface ProcessorFeatures {
 export type ProcessorLevel = "avx2" | "v2" | "older";
 
 const V2 = { sse3: 0, ssse3: 9, cmpxchg16b: 13, sse41: 19, sse42: 20, popcnt: 23 };
-/** Some virtual processors have AVX2 without PCLMULQDQ, with which the prebuilt engine computes its checksums. */
+/**
+ * Some virtual processors have AVX2 without PCLMULQDQ, with which the prebuilt engine computes its checksums.
+ */
 const PREBUILT_LEAF_1 = { pclmulqdq: 1, fma: 12, movbe: 22, avx: 28 };
 const PREBUILT_LEAF_7 = { bmi1: 3, avx2: 5, bmi2: 8 };
 
@@ -36,7 +38,8 @@ function readFeatures(): ProcessorFeatures | undefined {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
     const { load, decode } = require("koffi") as typeof koffi;
     const leaf = load(null).func("void *__x86_get_cpuid_feature_leaf(unsigned int)");
-    // glibc's record of a leaf has EAX to EDX as the processor reports them, and then again with only the usable features.
+    // glibc's record of a leaf has EAX to EDX as the processor reports them, and then again with only the
+    // usable features.
     const usable = (record: number, register: number): number =>
       decode(leaf(record), 4 * (4 + register), "uint32") as number;
     return { leaf1Ecx: usable(0, 2), leaf7Ebx: usable(1, 1) };

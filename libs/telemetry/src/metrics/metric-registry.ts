@@ -26,8 +26,8 @@ interface Family {
 /**
  * Holds the metrics of a process and writes them as text.
  *
- * Counters and histograms are plain objects, so a hot path only adds to a number. Gauges are functions that run when the metrics
- * are collected. All metrics of a name have the same type and help text.
+ * Counters and histograms are plain objects, so a hot path only adds to a number. Gauges are functions that
+ * run when the metrics are collected. All metrics of a name have the same type and help text.
  */
 export class MetricRegistry {
   readonly #families = new Map<string, Family>();

@@ -2,17 +2,29 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** The fraction of the descriptor reserve that each kind of connection must leave free. Half of it always remains for the store, and for the start of a broker. */
+/**
+ * The fraction of the descriptor reserve that each kind of connection must leave free. Half of it always
+ * remains for the store, and for the start of a broker.
+ */
 const RESERVE_LEFT_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
 /** The size of the reserve: a fraction of the descriptor limit, with a minimum. */
 const RESERVE = { fraction: 0.2, min: 40 };
-/** How long a count of the open files is cached. Counting is slow if there are many, and matters little far from the limit. */
+/**
+ * How long a count of the open files is cached. Counting is slow if there are many, and matters little far
+ * from the limit.
+ */
 const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
 
-/** The priority class of a connection. "refusal" is a client that is accepted only to be told that the server is full. */
+/**
+ * The priority class of a connection. "refusal" is a client that is accepted only to be told that the server
+ * is full.
+ */
 export type ConnectionKind = keyof typeof RESERVE_LEFT_FREE;
 
-/** Returns how many files this process has open. `undefined` without /proc, or if no descriptor is free to read it. */
+/**
+ * Returns how many files this process has open. `undefined` without /proc, or if no descriptor is free to
+ * read it.
+ */
 export function openFileCount(): number | undefined {
   try {
     return readdirSync("/proc/self/fd").length;
@@ -21,7 +33,10 @@ export function openFileCount(): number | undefined {
   }
 }
 
-/** Returns how many files this process may open. `undefined` without /proc or a limit. Node raises the soft limit to the hard one. */
+/**
+ * Returns how many files this process may open. `undefined` without /proc or a limit. Node raises the soft
+ * limit to the hard one.
+ */
 export function openFilesMax(): number | undefined {
   try {
     const soft = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
@@ -31,7 +46,10 @@ export function openFilesMax(): number | undefined {
   }
 }
 
-/** Keeps the connections of all ports from taking the last file descriptors. A store that can't open a file ends the process. */
+/**
+ * Keeps the connections of all ports from taking the last file descriptors. A store that can't open a file
+ * ends the process.
+ */
 export class FileDescriptorBudget {
   #max: number | undefined;
   /** Descriptors of admitted connections. */

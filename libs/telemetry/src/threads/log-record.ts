@@ -19,7 +19,10 @@ const SEVERITIES: Readonly<Record<string, SeverityNumber>> = {
 
 type LogLine = Attributes & Readonly<Record<"level" | "time" | "message", string>>;
 
-/** Converts a JSON line of the log. Its fields become attributes, and its field `traceparent` the trace context. */
+/**
+ * Converts a JSON line of the log. Its fields become attributes, and its field `traceparent` the trace
+ * context.
+ */
 export function toLogRecord(line: string): LogRecord {
   const { level, time, message, traceparent, ...fields } = JSON.parse(line) as LogLine;
   return {
@@ -32,7 +35,10 @@ export function toLogRecord(line: string): LogRecord {
   };
 }
 
-/** Returns an error's attributes under the names of OpenTelemetry's semantic conventions, where log stores look for them. */
+/**
+ * Returns an error's attributes under the names of OpenTelemetry's semantic conventions, where log stores
+ * look for them.
+ */
 function exceptionAttributes(error: unknown): Attributes {
   const { type, message, stack } = (error ?? {}) as Partial<Record<"type" | "message" | "stack", string>>;
   if (stack === undefined) return {};

@@ -9,7 +9,9 @@ import {
 import type { MetricSnapshot } from "../metric-export";
 import { parseMetricText, type MetricFamily, type Series } from "./metric-text";
 
-/** The last value of a series, when it was read, and when its counting began. Times are in milliseconds since 1970. */
+/**
+ * The last value of a series, when it was read, and when its counting began. Times are in milliseconds since 1970.
+ */
 interface Reading {
   readonly value: number;
   readonly readAt: number;
@@ -17,8 +19,8 @@ interface Reading {
 }
 
 /**
- * Converts Prometheus's text to the SDK's data, with the same names and labels. The SDK's instruments are of no use here: it has no
- * histogram that is read only at an export.
+ * Converts Prometheus's text to the SDK's data, with the same names and labels. The SDK's instruments are of
+ * no use here: it has no histogram that is read only at an export.
  */
 export class MetricConverter {
   /** The readings of the last snapshot, by series. */
@@ -33,7 +35,8 @@ export class MetricConverter {
     for (const { series, type } of families)
       for (const [key, { value }] of series) {
         const last = this.#readings.get(key);
-        // A gateway shows the counters of its member, which restart with that member. OTLP marks a reset with a new start time.
+        // A gateway shows the counters of its member, which restart with that member. OTLP marks a reset with
+        // a new start time.
         const isReset = type !== "gauge" && last !== undefined && value < last.value;
         readings.set(key, {
           value,

@@ -1,4 +1,5 @@
-// The entry point of the worker thread that `ExportThread` starts. Only this thread loads the SDKs for logs and metrics.
+// The entry point of the worker thread that `ExportThread` starts. Only this thread loads the SDKs for logs
+// and metrics.
 import { parentPort, workerData } from "node:worker_threads";
 import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
@@ -75,7 +76,10 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
   return { send: (line) => logger.emit(toLogRecord(line)), flush: () => batches.forceFlush() };
 }
 
-/** Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include those of the older ones. */
+/**
+ * Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include
+ * those of the older ones.
+ */
 function metricSender(collector: Collector): Sender<MetricSnapshot> {
   const exporter = new CollectorExporter(
     (options) => new OTLPMetricExporter(options),

@@ -133,14 +133,18 @@ export class ClusterControls implements TestServices {
     await this.#untilServing(this.fields.members);
   }
 
-  /** Deletes all keys and leases. It retries, because the client may still be connected to a member that has failed. */
+  /**
+   * Deletes all keys and leases. It retries, because the client may still be connected to a member that has
+   * failed.
+   */
   async reset(): Promise<void> {
     await until("all keys and leases to be deleted", SERVING_TIMEOUT_MS, async () => {
       await this.client.deleteRange(everyKey());
       const leader = await this.#leader();
       const gateways = this.#membersWithHealthy("kv-gateway");
       const { clientEndpoint } = gateways.includes(leader) ? leader : gateways[0]!;
-      if (!gateways.includes(leader)) await namesOf(clientEndpoint); // so that a follower knows all leases too
+      // So that a follower knows all leases too.
+      if (!gateways.includes(leader)) await namesOf(clientEndpoint);
       const leases = await leasesOf(clientEndpoint);
       await Promise.all(leases.map((id) => this.#revoke(id)));
       return true;
@@ -202,7 +206,10 @@ export class ClusterControls implements TestServices {
     return affected;
   }
 
-  /** Waits until these members serve and the client can write. Returns at once if too few members run for a quorum. */
+  /**
+   * Waits until these members serve and the client can write. Returns at once if too few members run for a
+   * quorum.
+   */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
     if (!isMajority(this.#membersWithHealthy("raft-node").length, this.fields.members.length)) return;
     const excluded = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
@@ -242,7 +249,10 @@ export class ClusterControls implements TestServices {
     return groups;
   }
 
-  /** Waits for a leader. It asks only healthy members, because a partitioned one may still believe that it leads. */
+  /**
+   * Waits for a leader. It asks only healthy members, because a partitioned one may still believe that it
+   * leads.
+   */
   #leader(): Promise<ControlledMember> {
     return until("a leader", SERVING_TIMEOUT_MS, async () => {
       const running = this.#membersWithHealthy("kv-gateway");

@@ -29,7 +29,10 @@ export interface ControlledProcess extends Pick<ControlledMember, "kill" | "star
   stop(): Promise<void>;
 }
 
-/** A member that consists of a broker and other processes. A fault of the whole member skips the services that were stopped individually. */
+/**
+ * A member that consists of a broker and other processes. A fault of the whole member skips the services that
+ * were stopped individually.
+ */
 export class ProcessGroup implements ControlledMember {
   readonly clientEndpoint: string;
   readonly natsUrl: string;

@@ -7,7 +7,11 @@ export interface MemberStatus {
   readonly term: number;
 }
 
-/** Returns whether a member serves and has caught up with the leader. @param excluded A check that may fail. */
+/**
+ * Returns whether a member serves and has caught up with the leader.
+ *
+ * @param excluded A check that may fail.
+ */
 export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
   const query = excluded === undefined ? "" : `?exclude=${excluded}`;
   const response = await fetch(`${endpoint}/readyz${query}`, {
@@ -34,7 +38,10 @@ export async function leasesOf(endpoint: string): Promise<bigint[]> {
   return leases.map(({ ID }) => BigInt(ID));
 }
 
-/** Returns the names of the members by their ids. The read is linearizable, so the member first applies everything that was acknowledged. */
+/**
+ * Returns the names of the members by their ids. The read is linearizable, so the member first applies
+ * everything that was acknowledged.
+ */
 export async function namesOf(endpoint: string): Promise<ReadonlyMap<string, string>> {
   const { members } = (await postJson(endpoint, "cluster/member/list", { linearizable: true })) as {
     readonly members: readonly { readonly ID: string; readonly name: string }[];

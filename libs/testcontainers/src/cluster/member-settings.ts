@@ -15,7 +15,10 @@ export interface MemberSettings {
   readonly advertisedClientUrl: string;
 }
 
-/** The election timeout. A new leader takes over after 0.5 to 1 s. Less would cause elections on busy machines. */
+/**
+ * The election timeout. A new leader takes over after 0.5 to 1 s. Less would cause elections on busy
+ * machines.
+ */
 const ELECTION_TIMEOUT_MS = 500;
 /** The election timeout of a single-member cluster, which need not wait for others. */
 const SINGLE_MEMBER_ELECTION_TIMEOUT_MS = 100;
@@ -52,7 +55,10 @@ export function servicesOf(member: string, { backupAgent }: SeparateServicesOpti
   return backupAgent === true && member === "n1" ? [...always, "backup-agent"] : [...always];
 }
 
-/** Returns the arguments of `quorate` for a separate service. Each serves its health pages at `listenClientUrl`. */
+/**
+ * Returns the arguments of `quorate` for a separate service. Each serves its health pages at
+ * `listenClientUrl`.
+ */
 export function serviceArguments(kind: QuorateService, settings: MemberSettings): string[] {
   const { name, cluster, listenClientUrl } = settings;
   const common = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
@@ -86,8 +92,9 @@ function commandLine(command: string, flags: Readonly<Record<string, string | nu
 }
 
 /**
- * Returns the configuration of a member's broker. Everybody may use all subjects, so that services under test can also talk to each
- * other over it. The broker that a member starts itself only takes requests to the cluster.
+ * Returns the configuration of a member's broker. Everybody may use all subjects, so that services under test
+ * can also talk to each other over it. The broker that a member starts itself only takes requests to the
+ * cluster.
  */
 export function openBrokerConfig(
   { name, cluster, peerUrls }: Pick<MemberSettings, "name" | "cluster" | "peerUrls">,

@@ -6,7 +6,8 @@ const RETRY_MS = 25;
  * Calls `attempt` until it returns something.
  *
  * @param what Completes "Waited ... for ".
- * @throws {TestClusterError} It returned `undefined` or rejected for `withinMs`. The cause is the last failure.
+ * @throws {TestClusterError} It returned `undefined` or rejected for `withinMs`. The cause is the last
+ *   failure.
  */
 export async function until<T>(
   what: string,

@@ -54,19 +54,23 @@ interface ContainerPlan {
 /**
  * A cluster in containers: `await using store = await new QuorateContainer().start()`.
  *
- * It takes the settings of every `GenericContainer`, which then count for each member. `withEnvironment({ QUORATE_… })` sets options of
- * `quorate member`, and `withCommand([…])` adds flags.
+ * It takes the settings of every `GenericContainer`, which then count for each member.
+ * `withEnvironment({ QUORATE_… })` sets options of `quorate member`, and `withCommand([…])` adds flags.
  */
 export class QuorateContainer extends GenericContainer {
   private memberCount = 1;
   private clusterName = DEFAULT_CLUSTER_NAME;
   private services: SeparateServicesOptions | undefined;
 
-  /** @param image The image of Quorate. By default the one of this package's version, as `docker load` names it. */
+  /**
+   * @param image The image of Quorate. By default the one of this package's version, as `docker load` names
+   *   it.
+   */
   constructor(image: string = DEFAULT_IMAGE) {
     super(image);
     this.withExposedPorts(CLIENT_PORT, NATS_PORT);
-    // Disable the image's health check. It would start a program every few seconds, and nothing here uses its result.
+    // Disable the image's health check. It would start a program every few seconds, and nothing here uses its
+    // result.
     this.createOpts.Healthcheck = { Test: ["NONE"] };
     this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }));
   }
@@ -86,8 +90,9 @@ export class QuorateContainer extends GenericContainer {
   }
 
   /**
-   * Runs each member as a broker, a raft-node, a gateway and a fan-out, each in a container that a test can stop. All get the variables of
-   * `withEnvironment`. A network alias `store` names the gateways, and `store-nats` the brokers.
+   * Runs each member as a broker, a raft-node, a gateway and a fan-out, each in a container that a test can
+   * stop. All get the variables of `withEnvironment`. A network alias `store` names the gateways, and
+   * `store-nats` the brokers.
    */
   withSeparateServices(options: SeparateServicesOptions = {}): this {
     this.services = options;
@@ -151,7 +156,10 @@ export class QuorateContainer extends GenericContainer {
     }
   }
 
-  /** Plans the containers and reserves their ports. The first container of each member is the one for etcd clients. */
+  /**
+   * Plans the containers and reserves their ports. The first container of each member is the one for etcd
+   * clients.
+   */
   private async planContainers(
     hosts: ContainerPlan["hosts"],
     network: string | undefined,
@@ -232,7 +240,9 @@ export class QuorateContainer extends GenericContainer {
     return typeof mapping === "object" ? mapping.host : undefined;
   }
 
-  /** Checks that Docker has the default image. It is in no registry, so the error of a pull would not help. */
+  /**
+   * Checks that Docker has the default image. It is in no registry, so the error of a pull would not help.
+   */
   private async checkImage(): Promise<void> {
     if (this.imageName.string !== DEFAULT_IMAGE) return;
     const { image } = await getContainerRuntimeClient();

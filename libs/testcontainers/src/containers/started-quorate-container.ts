@@ -9,8 +9,9 @@ import type { ClusterControls } from "../cluster/cluster-controls";
 import type { ServiceKind, TestServices } from "../cluster/test-cluster";
 
 /**
- * A cluster that runs in containers, one for each member or service. The methods that all containers of testcontainers have, such as `getHost`,
- * `exec` and `logs`, are about the first member or its gateway; `stop` and `restart` are about all.
+ * A cluster that runs in containers, one for each member or service. The methods that all containers of
+ * testcontainers have, such as `getHost`, `exec` and `logs`, are about the first member or its gateway;
+ * `stop` and `restart` are about all.
  */
 export class StartedQuorateContainer extends AbstractStartedContainer implements TestServices {
   constructor(
@@ -24,7 +25,10 @@ export class StartedQuorateContainer extends AbstractStartedContainer implements
     super(containers[0]);
   }
 
-  /** Returns the container of a member. With separate services, it is that of the member's service of this kind. */
+  /**
+   * Returns the container of a member. With separate services, it is that of the member's service of this
+   * kind.
+   */
   getMemberContainer(name: string, kind: ServiceKind = "raft-node"): StartedTestContainer | undefined {
     return this.containers[
       this.contents.findIndex((each) => each.name === name && [kind, "member"].includes(each.kind))

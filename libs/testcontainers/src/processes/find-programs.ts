@@ -3,7 +3,8 @@ import { findNatsServer, findProgram, pathDirectories } from "@quorate/programs"
 import { TestClusterError } from "../cluster/errors";
 
 /**
- * Returns the path of the program `quorate`: from the dependencies of the project in this directory or of this package, else from the PATH.
+ * Returns the path of the program `quorate`: from the dependencies of the project in this directory or of
+ * this package, else from the PATH.
  *
  * @throws {TestClusterError} It isn't installed.
  */

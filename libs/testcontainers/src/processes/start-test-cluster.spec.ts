@@ -11,7 +11,8 @@ import { startTestCluster } from "./start-test-cluster";
 
 const WITHIN_MS = 20_000;
 
-// Goal: a cluster of processes serves tests and never outlives them. Method: real members, one killed with its tests.
+// Goal: a cluster of processes serves tests and never outlives them. Method: real members, one killed with
+// its tests.
 describe("startTestCluster", () => {
   let store: TestCluster;
 

@@ -28,7 +28,9 @@ export interface TestClusterOptions {
   readonly cluster?: string | undefined;
   /** Options of `quorate member`, or of all services: `{ QUORATE_EVENT_SUBJECTS: "on" }`. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
-  /** Path of the program `quorate`. By default the one of this project's dependencies, else the installed one. */
+  /**
+   * Path of the program `quorate`. By default the one of this project's dependencies, else the installed one.
+   */
   readonly program?: string | undefined;
 }
 
@@ -136,7 +138,10 @@ async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations)
   return processes;
 }
 
-/** Removes the environment variables of Quorate and etcd, which are meant for other clusters and would set options of the members. */
+/**
+ * Removes the environment variables of Quorate and etcd, which are meant for other clusters and would set
+ * options of the members.
+ */
 function withoutClusterVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^(?:QUORATE|ETCD)_/.test(name)));
 }

@@ -6,7 +6,11 @@ import { WINDOW_PARTS } from "./streamed-parts";
 import { inboxOf } from "../subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 
-/** A *deferred response* is too large to send at once, because a broker disconnects a client with more than 64 MiB of unread data. The sender keeps the response and announces only its size. The requester then fetches the parts with ordinary requests. */
+/**
+ * A *deferred response* is too large to send at once, because a broker disconnects a client with more than 64
+ * MiB of unread data. The sender keeps the response and announces only its size. The requester then fetches
+ * the parts with ordinary requests.
+ */
 
 /** Matches the value of the fragment header that announces a deferred response: `held <bytes>`. */
 const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
@@ -17,7 +21,9 @@ const ATTEMPTS_MAX = 4;
 /** How long the sender keeps the response without a request for a part. */
 const FORGET_AFTER_MS = 30_000;
 
-/** Returns the size of the deferred response that `headers` announce, or `undefined` if they announce none. */
+/**
+ * Returns the size of the deferred response that `headers` announce, or `undefined` if they announce none.
+ */
 export function deferredResponseSize(headers: Headers | undefined): number | undefined {
   const match = DEFERRED_ANNOUNCEMENT.exec(headers?.[FRAGMENT_HEADER] ?? "");
   return match === null ? undefined : Number(match[1]);

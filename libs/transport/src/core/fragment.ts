@@ -4,12 +4,19 @@ import type { Headers } from "../transport";
 /** The header of each part of a fragmented message: `<id> <part> <total> <bytes> <crc32>[ offer]`. */
 export const FRAGMENT_HEADER = "Quorate-Fragment";
 
-/** Every transport drops a message with these headers. So a request can ask the broker whether a subject has subscribers. */
+/**
+ * Every transport drops a message with these headers. So a request can ask the broker whether a subject has
+ * subscribers.
+ */
 export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
 export const ECHO_ID = "echo-0";
 
-/** The headers of an echo request, which tests whether responses arrive. It offers the first part of a message that is too large to be kept. The receiver's transport responds to the offer, reserves no memory for it, and doesn't involve its service. */
+/**
+ * The headers of an echo request, which tests whether responses arrive. It offers the first part of a message
+ * that is too large to be kept. The receiver's transport responds to the offer, reserves no memory for it,
+ * and doesn't involve its service.
+ */
 export const ECHO_HEADERS = { [FRAGMENT_HEADER]: `${ECHO_ID} 0 2 999999999999 0 offer` } as const;
 
 export function isEcho(headers: Headers | undefined): boolean {
@@ -17,12 +24,15 @@ export function isEcho(headers: Headers | undefined): boolean {
 }
 
 /**
- * The header of the response to an offered first part. Its value is the fragmented message's id. The sender must send
- * the other parts to the subject in `reply`.
+ * The header of the response to an offered first part. Its value is the fragmented message's id. The sender
+ * must send the other parts to the subject in `reply`.
  */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
-/** Marks the response to an offer that has come through a service import, for which the broker has replaced the reply subject. */
+/**
+ * Marks the response to an offer that has come through a service import, for which the broker has replaced
+ * the reply subject.
+ */
 export const IMPORTED_HEADER = "Quorate-Imported";
 
 /** Returns the headers of the response to the offer `id`, which goes to `reply`. */
@@ -88,7 +98,10 @@ export class Fragmenter {
   }
 }
 
-/** Returns the id of the client that has sent the part. The id of a message is its client's `idPrefix`, a dash and a number. */
+/**
+ * Returns the id of the client that has sent the part. The id of a message is its client's `idPrefix`, a dash
+ * and a number.
+ */
 export function fragmentSenderId({ id }: Fragment): string {
   return id.slice(0, id.lastIndexOf("-"));
 }

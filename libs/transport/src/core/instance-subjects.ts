@@ -1,9 +1,16 @@
 /**
- * Gives one instance of a service subjects of its own, beside those of its queue group. `InstanceChoice` is the client's side.
+ * Gives one instance of a service subjects of its own, beside those of its queue group. `InstanceChoice` is
+ * the client's side.
  *
- * The obvious subject, with the id of the instance in it, would need new permissions and imports in the brokers of users. It would also get around a rule that forbids a user one method. So an instance subject lies in the inbox of the instance, where every application may send the parts of a large request. It stands for one subject of the group, and ends with a secret. The instance reveals it only in its response to a probe on that subject of the group. So the broker's permissions still decide who may call what.
+ * The obvious subject, with the id of the instance in it, would need new permissions and imports in the
+ * brokers of users. It would also get around a rule that forbids a user one method. So an instance subject
+ * lies in the inbox of the instance, where every application may send the parts of a large request. It stands
+ * for one subject of the group, and ends with a secret. The instance reveals it only in its response to a
+ * probe on that subject of the group. So the broker's permissions still decide who may call what.
  *
- * Secrets expire, so that a permission which is revoked ends here too. Other users may be able to read a response, as with NATS's usual inbox `_INBOX`. So a probe brings a random mask, which only the service sees, and the response has the secret only under that mask.
+ * Secrets expire, so that a permission which is revoked ends here too. Other users may be able to read a
+ * response, as with NATS's usual inbox `_INBOX`. So a probe brings a random mask, which only the service
+ * sees, and the response has the secret only under that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -11,7 +18,10 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/** The header of an instance's response to a probe: its state, its subject and the number of its connection. Or {@link GONE}. */
+/**
+ * The header of an instance's response to a probe: its state, its subject and the number of its connection.
+ * Or {@link GONE}.
+ */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /** The instance subject has expired, or its service has stopped. The request was not carried out. */
 export const GONE = "gone";
@@ -22,13 +32,19 @@ const SECRET_BYTES = 12;
 const SECRET = /[0-9a-f]{24}$/;
 /** A probe gets a new subject after this time. A subject works for twice as long. */
 const RENEW_MS = 10_000;
-/** How many reply subjects are remembered to detect duplicates. A duplicate follows its original within milliseconds. */
+/**
+ * How many reply subjects are remembered to detect duplicates. A duplicate follows its original within
+ * milliseconds.
+ */
 const REMEMBERED_REPLIES = 4096;
 /** Stands for the dots of the group's subject, because the permissions allow only one token. */
 const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
-/** Returns the subject of the queue group that an instance subject stands for, or `undefined` for any other subject. */
+/**
+ * Returns the subject of the queue group that an instance subject stands for, or `undefined` for any other
+ * subject.
+ */
 export function groupSubjectOf(subject: string): string | undefined {
   return INSTANCE_SUBJECT.exec(subject)?.[1]!.replaceAll(DOT_SUBSTITUTE, ".");
 }
@@ -109,7 +125,8 @@ export class InstanceSubjects {
 
   /**
    * @param receive Gets the requests to instance subjects, as if they had come on the subject of the group.
-   * @returns Its `receiveFromGroup` must see each message of the group first. It returns true if that was a probe.
+   * @returns Its `receiveFromGroup` must see each message of the group first. It returns true if that was a
+   *   probe.
    */
   serve(
     options: InstanceOptions,
@@ -129,7 +146,11 @@ export class InstanceSubjects {
     };
   }
 
-  /** Called when the connection breaks. Requests and responses may be lost with it, and their clients would wait for their timeouts. So the present subjects count as unready from now on, and clients treat the next ones as those of another instance. */
+  /**
+   * Called when the connection breaks. Requests and responses may be lost with it, and their clients would
+   * wait for their timeouts. So the present subjects count as unready from now on, and clients treat the next
+   * ones as those of another instance.
+   */
   disconnected(): void {
     this.#connection += 1;
   }
@@ -151,7 +172,10 @@ export class InstanceSubjects {
     issued.registration.receive(request);
   }
 
-  /** True if the request was received before. A broker delivers a message to a queue group once, but may deliver it to an inbox on several paths. A write must not take effect twice. */
+  /**
+   * True if the request was received before. A broker delivers a message to a queue group once, but may
+   * deliver it to an inbox on several paths. A write must not take effect twice.
+   */
   #isDuplicate({ reply = "" }: LinkMessage): boolean {
     return this.#replies.has(reply) || this.#earlierReplies.has(reply);
   }

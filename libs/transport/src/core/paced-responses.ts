@@ -1,12 +1,13 @@
 /**
  * Sends large responses only as fast as they leave this process.
  *
- * NATS has no flow control. A response that is published at once waits in the client library, in the broker and at a member's NATS proxy, as a
- * copy in each. Its sender can't tell when these are gone, and would go on to make the next response. So a response is sent here a window at a
- * time. The next window waits until the broker has read the last one, and until the receiver has too, if the link can see that.
+ * NATS has no flow control. A response that is published at once waits in the client library, in the broker
+ * and at a member's NATS proxy, as a copy in each. Its sender can't tell when these are gone, and would go on
+ * to make the next response. So a response is sent here a window at a time. The next window waits until the
+ * broker has read the last one, and until the receiver has too, if the link can see that.
  *
- * Receivers could fetch the parts instead, as they do above `MESSAGE_BYTES_MAX`. But a receiver that has given up its request never says so,
- * and its response would keep others from their memory until a timeout.
+ * Receivers could fetch the parts instead, as they do above `MESSAGE_BYTES_MAX`. But a receiver that has
+ * given up its request never says so, and its response would keep others from their memory until a timeout.
  */
 import { Deque, type Clock, type Instant, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
@@ -14,7 +15,10 @@ import { inboxOf } from "../subject";
 
 /** The bytes that are sent without a wait, and that a receiver may leave unread. */
 export const WINDOW_BYTES = 1024 * 1024;
-/** How long a response may wait for a slow receiver. After that it waits only for the broker, because other responses may need the memory. */
+/**
+ * How long a response may wait for a slow receiver. After that it waits only for the broker, because other
+ * responses may need the memory.
+ */
 export const RECEIVER_WAIT_MS_MAX = 2000;
 const POLL_INTERVAL_MS = 2;
 
@@ -28,7 +32,10 @@ interface PacedResponse {
   readonly sent: () => void;
 }
 
-/** The responses that are queued for one receiver. It has limited memory for incomplete messages, so it gets them one after another. */
+/**
+ * The responses that are queued for one receiver. It has limited memory for incomplete messages, so it gets
+ * them one after another.
+ */
 interface Receiver {
   readonly inbox: string;
   readonly responses: Deque<PacedResponse>;

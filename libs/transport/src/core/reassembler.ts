@@ -8,7 +8,10 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /** The memory limit for all incomplete messages together. Above it, the sender that uses the most memory loses its oldest message. */
+  /**
+   * The memory limit for all incomplete messages together. Above it, the sender that uses the most memory
+   * loses its oldest message.
+   */
   readonly bytesMax: number;
 }
 
@@ -22,7 +25,10 @@ export interface PartialRequest {
 
 /** The memory budget that fragmented requests share with the other incomplete requests of a process. */
 export interface RequestMemoryBudget {
-  /** Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or others. */
+  /**
+   * Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or
+   * others.
+   */
   hold(request: PartialRequest, bytes: number, addedBytes: number): void;
   release(request: PartialRequest): void;
 }
@@ -78,8 +84,8 @@ class IncompleteMessage implements PartialRequest {
   }
 
   /**
-   * Parts may arrive in any order and more than once. All but the last have the same size, so the last one's position
-   * follows from the total size.
+   * Parts may arrive in any order and more than once. All but the last have the same size, so the last one's
+   * position follows from the total size.
    */
   add({ part, total, bytes }: Fragment, payload: Uint8Array): void {
     if (this.#hasPart[part] === 1) return;
@@ -92,8 +98,8 @@ class IncompleteMessage implements PartialRequest {
 }
 
 /**
- * Joins the parts of fragmented messages. Messages that are incomplete, corrupt or late are dropped silently, like
- * messages that a broker loses.
+ * Joins the parts of fragmented messages. Messages that are incomplete, corrupt or late are dropped silently,
+ * like messages that a broker loses.
  */
 export class Reassembler {
   readonly #incomplete = new Map<string, IncompleteMessage>();

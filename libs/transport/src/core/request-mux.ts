@@ -50,8 +50,9 @@ interface PendingRequest {
 }
 
 /**
- * Matches responses to requests. Each request has its own reply subject, and one wildcard subscription receives them
- * all. A subscription, promise or timer per request would cost more than the rest of the round trip.
+ * Matches responses to requests. Each request has its own reply subject, and one wildcard subscription
+ * receives them all. A subscription, promise or timer per request would cost more than the rest of the round
+ * trip.
  */
 export class RequestMux {
   readonly #pending = new Map<string, PendingRequest>();
@@ -65,7 +66,11 @@ export class RequestMux {
     this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
   }
 
-  /** `callback` never runs before this returns. @throws {MessageTooLargeError} */
+  /**
+   * `callback` never runs before this returns.
+   *
+   * @throws {MessageTooLargeError}
+   */
   request(
     subject: string,
     payload: Uint8Array,
@@ -157,7 +162,10 @@ export class RequestMux {
     for (const request of [...this.#pending.values()]) this.#finish(request, { kind: "no-answer", why });
   }
 
-  /** Fails the pending requests to these subjects, because their path has broken. Some of them may have taken another path, and still be executed. */
+  /**
+   * Fails the pending requests to these subjects, because their path has broken. Some of them may have taken
+   * another path, and still be executed.
+   */
   failRequestsTo(subjects: ReadonlySet<string>): void {
     for (const request of [...this.#pending.values()])
       if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
@@ -182,7 +190,10 @@ export class RequestMux {
     this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
-  /** Fetches a deferred response part by part. The timeout then no longer applies to the response as a whole, only to each of its parts. */
+  /**
+   * Fetches a deferred response part by part. The timeout then no longer applies to the response as a whole,
+   * only to each of its parts.
+   */
   #fetchDeferred(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
     request.deadline = Infinity;

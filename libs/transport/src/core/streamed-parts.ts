@@ -1,12 +1,18 @@
 import { JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "../transport";
 
-/** The most parts that a requester has in flight. That many are kept after they were sent, because it may request them again. */
+/**
+ * The most parts that a requester has in flight. That many are kept after they were sent, because it may
+ * request them again.
+ */
 export const WINDOW_PARTS = 8;
 
 type Send = (part: Uint8Array) => void;
 
-/** Reads the parts of a deferred response from a stream when they are requested, and keeps only a window of them. */
+/**
+ * Reads the parts of a deferred response from a stream when they are requested, and keeps only a window of
+ * them.
+ */
 export class StreamedParts {
   /** The parts that are in memory, by their index. */
   readonly #parts = new Map<number, { readonly bytes: Uint8Array; isSent: boolean }>();
@@ -41,7 +47,10 @@ export class StreamedParts {
     this.stream.close();
   }
 
-  /** Reads and sends parts until all requests are served or a read is pending. If the stream calls back synchronously, the loop that already runs goes on. */
+  /**
+   * Reads and sends parts until all requests are served or a read is pending. If the stream calls back
+   * synchronously, the loop that already runs goes on.
+   */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;

@@ -13,7 +13,10 @@ export interface SubscriptionReceiverOptions {
   readonly budget: RequestMemoryBudget | undefined;
 }
 
-/** Passes a subscription's messages to its handler: small ones directly, large ones when all parts have arrived. */
+/**
+ * Passes a subscription's messages to its handler: small ones directly, large ones when all parts have
+ * arrived.
+ */
 export class SubscriptionReceiver {
   #closed = false;
 
@@ -39,7 +42,10 @@ export class SubscriptionReceiver {
     if (fragment !== undefined) this.#receivePart(fragment, message);
   };
 
-  /** Accepts a further part of a request whose first part came through the subscription, and ignores everything else. */
+  /**
+   * Accepts a further part of a request whose first part came through the subscription, and ignores
+   * everything else.
+   */
   readonly receiveFurtherPart = (message: LinkMessage): void => {
     const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
     if (fragment === undefined || fragment.part === 0) return;

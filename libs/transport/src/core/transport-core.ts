@@ -36,17 +36,24 @@ export interface TransportCoreOptions {
   readonly fragmentBytes?: number;
   /** The maximum message size. Only responses may be larger. Default {@link MESSAGE_BYTES_MAX}. */
   readonly messageBytesMax?: number;
-  /** Milliseconds without a new part after which an incomplete message is dropped. Default 30,000, so that a slow link has time for a part. */
+  /**
+   * Milliseconds without a new part after which an incomplete message is dropped. Default 30,000, so that a
+   * slow link has time for a part.
+   */
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /** The memory budget for requests that have arrived only in part. With it, a request that is dropped for lack of memory gets an error response. */
+  /**
+   * The memory budget for requests that have arrived only in part. With it, a request that is dropped for
+   * lack of memory gets an error response.
+   */
   readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
-   * True if this client may answer a request on `subject` to `reply`. Requests with any other one are dropped, because their
-   * sender may want this client to publish where it may not publish itself. Default: all are accepted.
+   * True if this client may answer a request on `subject` to `reply`. Requests with any other one are
+   * dropped, because their sender may want this client to publish where it may not publish itself. Default:
+   * all are accepted.
    */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
@@ -62,15 +69,20 @@ export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 /** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** The number of finished streams whose last parts are kept. A requester doesn't say when it has all parts, and may request the last ones again. */
+/**
+ * The number of finished streams whose last parts are kept. A requester doesn't say when it has all parts,
+ * and may request the last ones again.
+ */
 const ENDED_STREAMS_MAX = 2;
 
 /**
- * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
+ * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all
+ * brokers.
  *
- * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens are
- * `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message
- * and for instance subjects. They have different tokens, so that a broker can allow applications to send only the last kind.
+ * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens
+ * are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts
+ * of a large message and for instance subjects. They have different tokens, so that a broker can allow
+ * applications to send only the last kind.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -134,7 +146,8 @@ export class TransportCore implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    const wrapper = (status: TransportStatus): void => listener(status); // a new function each time, so that the same listener can be added twice
+    // A new function each time, so that the same listener can be added twice.
+    const wrapper = (status: TransportStatus): void => listener(status);
     this.#listeners.add(wrapper);
     return { unsubscribe: () => void this.#listeners.delete(wrapper) };
   }
@@ -211,7 +224,10 @@ export class TransportCore implements Transport {
     return this.#announce(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
   }
 
-  /** Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
+  /**
+   * Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject
+   * of a request, because only a requester can fetch the parts.
+   */
   #announce(
     subject: string,
     {
@@ -336,8 +352,8 @@ export class TransportCore implements Transport {
     }
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
-    // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the same failure
-    // later.
+    // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the
+    // same failure later.
     if (status === "disconnected") {
       this.#instanceSubjects.disconnected();
       this.#mux.failAll("disconnected");
@@ -404,7 +420,8 @@ export class TransportCore implements Transport {
       this.#link,
       this.#reassembler,
     );
-    // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
+    // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for
+    // the subscription.
     const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
     this.#receivers.set(scope, { receive, close: () => receiver.close() });
     return { scope, receiver };

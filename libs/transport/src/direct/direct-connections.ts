@@ -2,8 +2,8 @@ import type { BrokerLink, DirectLinkProvider } from "../broker-link";
 import { DirectLink, type DirectLinkDependencies, type DirectLinkOptions } from "./direct-link";
 
 /**
- * Connects processes directly. Each connection to the broker gets direct connections of its own, so what is separate at
- * the broker stays separate.
+ * Connects processes directly. Each connection to the broker gets direct connections of its own, so what is
+ * separate at the broker stays separate.
  */
 export class DirectConnections implements DirectLinkProvider {
   readonly #links = new Set<DirectLink>();
@@ -22,7 +22,10 @@ export class DirectConnections implements DirectLinkProvider {
     return direct;
   }
 
-  /** Ends all direct connections. Only a process that still reaches this one through the brokers gets a new one. */
+  /**
+   * Ends all direct connections. Only a process that still reaches this one through the brokers gets a new
+   * one.
+   */
   renew(): void {
     for (const link of this.#links) link.renew();
   }

@@ -47,12 +47,19 @@ class TestProcess {
     return results[0]!;
   }
 
-  /** Asks again and again. @returns The different results. */
+  /**
+   * Asks again and again.
+   *
+   * @returns The different results.
+   */
   askFor(ms: number): string[] {
     return [...new Set(Array.from({ length: ms / 200 }, () => this.ask("asked")))];
   }
 
-  /** Lets the node ask the gateway, while their direct connection only carries requests in the other direction. */
+  /**
+   * Lets the node ask the gateway, while their direct connection only carries requests in the other
+   * direction.
+   */
   askBack(): RequestResult["kind"][] {
     this.gateway.subscribe("shared", ({ payload, reply }) => void this.gateway.publish(reply!, payload));
     this.ask("opens the connection");

@@ -20,7 +20,9 @@ import type { PeerChannel, PeerChannels } from "./peer-channels";
 import { SubjectRoute } from "./subject-route";
 
 export interface DirectLinkOptions {
-  /** True if exactly one client receives the messages to `subject`. Only these can use a direct connection. */
+  /**
+   * True if exactly one client receives the messages to `subject`. Only these can use a direct connection.
+   */
   readonly hasOneReceiver: (subject: string) => boolean;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
@@ -34,20 +36,25 @@ export interface DirectLinkDependencies {
   readonly closed?: () => void;
 }
 
-// The last tokens of the inbox subject on which offers arrive. Requests and subscriptions have only lowercase letters in their numbers, so they can't collide with it.
+// The last tokens of the inbox subject on which offers arrive. Requests and subscriptions have only lowercase
+// letters in their numbers, so they can't collide with it.
 const OFFER_SUFFIX = "r.DIRECT";
 /** Larger messages are sent in parts, so that others pass between them. */
 const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
-/** The last tokens of the inbox subject on which ownership challenges arrive. All services may publish on a subject with this `s`, also to nodes. */
+/**
+ * The last tokens of the inbox subject on which ownership challenges arrive. All services may publish on a
+ * subject with this `s`, also to nodes.
+ */
 const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
- * Sends messages with one receiver over a direct connection to its process, and all others through the broker. Whenever
- * there is no such connection, or it is slow, the broker gets these messages as well. See `handshake.ts` for how two
- * clients find each other.
+ * Sends messages with one receiver over a direct connection to its process, and all others through the
+ * broker. Whenever there is no such connection, or it is slow, the broker gets these messages as well. See
+ * `handshake.ts` for how two clients find each other.
  *
- * A direct connection ends when the brokers no longer connect its two clients: at once for a client that has lost its broker, and
- * after some seconds for brokers that have lost each other. Otherwise Raft would go on with a member that gateways can't reach.
+ * A direct connection ends when the brokers no longer connect its two clients: at once for a client that has
+ * lost its broker, and after some seconds for brokers that have lost each other. Otherwise Raft would go on
+ * with a member that gateways can't reach.
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
   /** The route of each subject that has exactly one receiver. */
@@ -59,7 +66,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   readonly #offers: Offers;
   /** The routes that wait for a connection that this side is opening, by the inbox of the other side. */
   readonly #waitingForOutgoing = new Map<string, SubjectRoute[]>();
-  /** The route that waits for a connection that the other side is about to open, by the inbox of the other side. */
+  /**
+   * The route that waits for a connection that the other side is about to open, by the inbox of the other
+   * side.
+   */
   readonly #waitingForIncoming = new Map<string, SubjectRoute>();
   #receivePrivate: LinkReceiver = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
@@ -119,9 +129,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = this.#routes.get(subject);
     const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // The requests that a dead session still carries are old, and time out. Later ones went through the broker.
+    // The requests that a dead session still carries are old, and time out. Later ones went through the
+    // broker.
     if (session?.isDead === true) this.#end(session);
-    // The message was left unfragmented for a direct connection that has just become slow. It is too large for the broker.
+    // The message was left unfragmented for a direct connection that has just become slow. It is too large
+    // for the broker.
     if (payload.length > (this.messageBytesMax || Infinity)) return false;
     const hello = session === undefined ? this.#createHello(subject, route) : undefined;
     return this.link.send(
@@ -175,7 +187,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return owner?.peerAccepts(subject) === true ? owner : undefined;
   }
 
-  /** Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then it ends the session. */
+  /**
+   * Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then
+   * it ends the session.
+   */
   #checkBrokerPath(session: DirectSession | undefined): DirectSession | undefined {
     if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
     if (!session.brokerProbes.isPathBroken) {
@@ -186,7 +201,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return undefined;
   }
 
-  /** Sends a secret to the peer's inbox through the broker. Only the owner of that inbox gets it, and can send it back. */
+  /**
+   * Sends a secret to the peer's inbox through the broker. Only the owner of that inbox gets it, and can send
+   * it back.
+   */
   #challengeInboxOwner(session: DirectSession): void {
     session.ownerSecret ??= this.dependencies.randomSecret();
     this.link.send(
@@ -202,7 +220,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return session?.ownsInbox === true ? session : undefined;
   }
 
-  /** Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a direct connection, or a hello was sent recently. */
+  /**
+   * Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a
+   * direct connection, or a hello was sent recently.
+   */
   #createHello(subject: string, existingRoute: SubjectRoute | undefined): DirectHello | undefined {
     if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
@@ -241,7 +262,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     else this.#acceptOffer(route, offer);
   };
 
-  /** True if the other side has an offer from this side too, and will open the connection. If both sides dialed, there would be two connections, each with messages in one direction only, and their senders would ping all the time. If no connection comes, the next offer ends the wait. */
+  /**
+   * True if the other side has an offer from this side too, and will open the connection. If both sides
+   * dialed, there would be two connections, each with messages in one direction only, and their senders would
+   * ping all the time. If no connection comes, the next offer ends the wait.
+   */
   #shouldPeerDial({ inbox, greeting: hello }: Offer): boolean {
     if (this.#sessions.has(inbox) || this.#waitingForOutgoing.has(inbox)) return false;
     if (this.#takeWaitingRoute(inbox) !== undefined) return false;
@@ -266,7 +291,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const laterRoutes: SubjectRoute[] = [];
     this.#waitingForOutgoing.set(inbox, laterRoutes);
     this.dependencies.channels.dial(addresses, route.acceptedOffer!, (channel) => {
-      if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close(); // `renew` was called meanwhile
+      // `renew` was called meanwhile.
+      if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close();
       this.#waitingForOutgoing.delete(inbox);
       if (channel === undefined) return;
       if (!this.connected) return channel.close();
@@ -302,7 +328,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
         ended: () => {
           this.#forget(session);
-          // Requests on this connection get no response any more. If it was unresponsive, the recent ones went through the broker.
+          // Requests on this connection get no response any more. If it was unresponsive, the recent ones
+          // went through the broker.
           if (session.subjects.size > 0 && !session.isUnresponsive) this.#onRespondersLost(session.subjects);
         },
       },

@@ -26,11 +26,16 @@ export interface DirectSessionDependencies {
   readonly ended: () => void;
 }
 
-/** After this long without a message from the other side, the next send also pings it. Heartbeats come sooner. */
+/**
+ * After this long without a message from the other side, the next send also pings it. Heartbeats come sooner.
+ */
 const PING_AFTER_MS = 140;
 /** If a ping has had no response for this long, messages go through the broker. */
 const SLOW_MS = 300;
-/** After this long without a message, the connection may have died unnoticed. It is used again once the other side responds. */
+/**
+ * After this long without a message, the connection may have died unnoticed. It is used again once the other
+ * side responds.
+ */
 const STALE_MS = 2000;
 /** If a ping has had no response for this long, the connection counts as broken. */
 const DEAD_MS = 5000;
@@ -43,8 +48,8 @@ const CONFIRM_ACCEPTANCE = "!taken";
 const CHALLENGE_RESPONSE = "!owner";
 
 /**
- * The messages between two clients of the broker that have a direct connection. Each side accepts only what the broker
- * would let the other one publish.
+ * The messages between two clients of the broker that have a direct connection. Each side accepts only what
+ * the broker would let the other one publish.
  */
 export class DirectSession {
   readonly peer: string;
@@ -52,7 +57,10 @@ export class DirectSession {
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
-  /** The challenge that is sent to the peer's inbox through the broker. The other side sends it back on this session, to prove that it owns that inbox. */
+  /**
+   * The challenge that is sent to the peer's inbox through the broker. The other side sends it back on this
+   * session, to prove that it owns that inbox.
+   */
   ownerSecret: string | undefined;
   readonly brokerProbes: BrokerProbes;
   /** The receivers of the subjects on which the other side may publish. */
@@ -86,7 +94,10 @@ export class DirectSession {
     this.#granted.set(subject, receive);
   }
 
-  /** True if the other side accepts a message to this subject of its inbox. It may drop responses on a connection over which it sends no requests. */
+  /**
+   * True if the other side accepts a message to this subject of its inbox. It may drop responses on a
+   * connection over which it sends no requests.
+   */
   peerAccepts(privateSubject: string): boolean {
     return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
@@ -140,7 +151,10 @@ export class DirectSession {
     return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_MS;
   }
 
-  /** True if messages have to go through the broker. Reading it pings the other side if that has been quiet. This needs no timer, because only a side that sends has to know whether the other one still receives. */
+  /**
+   * True if messages have to go through the broker. Reading it pings the other side if that has been quiet.
+   * This needs no timer, because only a side that sends has to know whether the other one still receives.
+   */
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
@@ -161,7 +175,8 @@ export class DirectSession {
   readonly #receive = (message: LinkMessage): void => {
     if (this.#isOver) return;
     const { subject } = message;
-    // These three control messages don't show that the connection works: the other side sends them even if nothing reaches it.
+    // These three control messages don't show that the connection works: the other side sends them even if
+    // nothing reaches it.
     if (subject === PING) return this.#sendControl(PONG, "");
     if (subject !== ACCEPT_OFFER && subject !== CHALLENGE_RESPONSE) {
       this.#lastReceivedAt = this.dependencies.clock.now();
@@ -170,7 +185,8 @@ export class DirectSession {
     }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
-    // Only a peer that serves a subject for this side may send responses. The broker has the same rule for applications.
+    // Only a peer that serves a subject for this side may send responses. The broker has the same rule for
+    // applications.
     const isOpen = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
     const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpen;
     if (isAllowed) return this.dependencies.receivePrivate(message);

@@ -4,12 +4,16 @@ import type { Headers } from "../transport";
 import { ADDRESSES_MAX } from "./peer-channels";
 
 /**
- * The handshake in which two processes agree on a direct connection. The broker delivers both messages, so its permissions apply:
+ * The handshake in which two processes agree on a direct connection. The broker delivers both messages, so
+ * its permissions apply:
  *
- * 1. The sender adds a *hello* with a secret to a message. Only the process that may subscribe to its subject gets it.
- * 2. The receiver sends an *offer* with a second secret to the sender's inbox, where only the sender may subscribe.
+ * 1. The sender adds a *hello* with a secret to a message. Only the process that may subscribe to its subject
+ *    gets it.
+ * 2. The receiver sends an *offer* with a second secret to the sender's inbox, where only the sender may
+ *    subscribe.
  *
- * The key is derived from both secrets. It proves that one side may publish on the subject, and that the other side receives there.
+ * The key is derived from both secrets. It proves that one side may publish on the subject, and that the
+ * other side receives there.
  */
 
 /** The name of the header that carries a hello. Releases that don't know it ignore it. */
@@ -39,7 +43,10 @@ export function encodeHello({ number, inbox, secret }: DirectHello): string {
   return `${number} ${secret} ${inbox}`;
 }
 
-/** Reads the hello from a message's headers. Returns `undefined` if there is none, or it has an unknown format. */
+/**
+ * Reads the hello from a message's headers. Returns `undefined` if there is none, or it has an unknown
+ * format.
+ */
 export function readHello(headers: Headers | undefined): DirectHello | undefined {
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
@@ -75,7 +82,10 @@ export function channelKey(helloSecret: string, offerSecret: string): Uint8Array
   return createHmac("sha256", helloSecret).update(offerSecret).digest();
 }
 
-/** Returns an HMAC that proves knowledge of `key` without revealing it. Each side and step must have a `text` of its own. */
+/**
+ * Returns an HMAC that proves knowledge of `key` without revealing it. Each side and step must have a `text`
+ * of its own.
+ */
 export function createProof(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }

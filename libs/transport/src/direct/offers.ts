@@ -69,7 +69,10 @@ export class Offers {
     return [...this.#pending.values()].findLast((offer) => offer.inbox === inbox);
   }
 
-  /** Handles the acceptance of an offer on an open session. It counts only if the other side proves that it got the offer. */
+  /**
+   * Handles the acceptance of an offer on an open session. It counts only if the other side proves that it
+   * got the offer.
+   */
   handleAcceptance(session: DirectSession, id: string, proof: string): void {
     const offer = this.#pending.get(id);
     if (offer?.inbox !== session.peer || !verifyProof(proof, offer.key, "take")) return;

@@ -22,12 +22,16 @@ export interface ChannelSecret {
   readonly key: Uint8Array;
 }
 
-/** Opens and accepts {@link PeerChannel}s. A channel exists only between two ends that have proved to know the same key. */
+/**
+ * Opens and accepts {@link PeerChannel}s. A channel exists only between two ends that have proved to know the
+ * same key.
+ */
 export interface PeerChannels {
   /** Where other processes can connect to this one. Empty: it doesn't listen, or not yet. */
   readonly addresses: readonly string[];
   /**
-   * Reports the local address of this process's connection to its broker. Other processes probably reach it there, unless it listens at an address of its own choice.
+   * Reports the local address of this process's connection to its broker. Other processes probably reach it
+   * there, unless it listens at an address of its own choice.
    *
    * @param isEncrypted Whether the connection to the broker is encrypted.
    */

@@ -22,10 +22,16 @@ export interface InFlightHost {
 const SLOW_RESPONSE_MS = 250;
 /** How long an instance must stay replaced before its in-flight writes are abandoned. */
 const ABANDON_AFTER_MS = 1500;
-/** The size limit of the read that tests a new instance. A larger request may be a batch of many calls, which a stalled cluster must not get twice. */
+/**
+ * The size limit of the read that tests a new instance. A larger request may be a batch of many calls, which
+ * a stalled cluster must not get twice.
+ */
 const TRIAL_READ_BYTES_MAX = 512;
 
-/** Sends the requests of a `Route`, and tracks them until they end. If an instance fails, its reads are sent to the new one too, and its writes end with an unknown outcome. */
+/**
+ * Sends the requests of a `Route`, and tracks them until they end. If an instance fails, its reads are sent
+ * to the new one too, and its writes end with an unknown outcome.
+ */
 export class InFlightRequests {
   constructor(
     private readonly groupSubject: string,
@@ -58,7 +64,10 @@ export class InFlightRequests {
     this.host.scheduleMonitoring(sentAt + SLOW_RESPONSE_MS);
   }
 
-  /** Checks the health of `instance` if requests wait for it, and fails its requests over if the selected instance is better. */
+  /**
+   * Checks the health of `instance` if requests wait for it, and fails its requests over if the selected
+   * instance is better.
+   */
   monitor(instance: Instance<RoutedRequest>, now: Instant): void {
     const { selector } = this;
     const [oldestSentAt = now] = instance.inFlight.values();
@@ -79,7 +88,8 @@ export class InFlightRequests {
     this.#settle(request, result);
     if (result.kind !== "answer") return;
     if (serviceErrorOf(result.headers) !== undefined) this.selector.checkHealth(instance);
-    // Only the response to a read shows that the instance works. Without a leader, a write is refused at once.
+    // Only the response to a read shows that the instance works. Without a leader, a write is refused at
+    // once.
     else if (request.options.isWrite === false && this.selector.instances.size > 1)
       this.#copyReadsTo(instance);
     if (this.host.hasQueuedRequests() && instance.hasRespondedRecently(this.#now))
@@ -101,7 +111,8 @@ export class InFlightRequests {
   }
 
   #failOver(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>, now: Instant): void {
-    // When the whole cluster fails, its instances notice that one after another. So the new instance must prove that it stays ready.
+    // When the whole cluster fails, its instances notice that one after another. So the new instance must
+    // prove that it stays ready.
     this.selector.checkHealth(current);
     this.#sendTrialRead(former, current);
     if (current.isFailing(now)) former.cancelFailover();
@@ -115,14 +126,20 @@ export class InFlightRequests {
       if (request.options.isWrite !== false) this.#settle(request, { kind: "no-answer", why: "abandoned" });
   }
 
-  /** Copies one small read to `current`, unless one is in flight there already. If it succeeds, the other reads follow. */
+  /**
+   * Copies one small read to `current`, unless one is in flight there already. If it succeeds, the other
+   * reads follow.
+   */
   #sendTrialRead(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>): void {
     if ([...former.inFlight.keys()].some((request) => current.inFlight.has(request))) return;
     const read = this.#readsToCopy(former, current).find(isSmall);
     if (read !== undefined) this.send(read, current);
   }
 
-  /** Sends the in-flight reads of all worse instances to `target`. Those instances may only be slow, so each read stays in flight there too. */
+  /**
+   * Sends the in-flight reads of all worse instances to `target`. Those instances may only be slow, so each
+   * read stays in flight there too.
+   */
   #copyReadsTo(target: Instance<RoutedRequest>): void {
     for (const source of [...this.selector.instances.values()])
       for (const read of this.#readsToCopy(source, target)) this.send(read, target);

@@ -1,7 +1,11 @@
 /**
  * Sends the requests for a queue group to a responsive instance of its service.
  *
- * The broker gives each request to any member of a queue group, also to one that hangs, until it drops that connection. That may take minutes. A client can't send a write again to try another member, so it must choose before it sends. It sends a *discovery probe* to the group, and the instance that responds reports a subject of its own (see `InstanceSubjects`). The client stays with that instance, sends it a *health check* when responses are late, and leaves it once another one proves to be better.
+ * The broker gives each request to any member of a queue group, also to one that hangs, until it drops that
+ * connection. That may take minutes. A client can't send a write again to try another member, so it must
+ * choose before it sends. It sends a *discovery probe* to the group, and the instance that responds reports a
+ * subject of its own (see `InstanceSubjects`). The client stays with that instance, sends it a *health check*
+ * when responses are late, and leaves it once another one proves to be better.
  *
  * The broker's permissions are for single subjects, so each subject has its own choice: see `Route`.
  */
@@ -53,21 +57,30 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     else route.request(payload, options, callback);
   }
 
-  /** Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty response. */
+  /**
+   * Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty
+   * response.
+   */
   prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
     const route = this.#getOrCreateRoute(subject);
     if (route === undefined) done({ kind: "not-sent" });
     else route.request(undefined, { timeoutMs, isWrite: false }, done);
   }
 
-  /** Called when the broker has refused a message to `subject`. Returns true if that was a probe, or went to an instance subject. */
+  /**
+   * Called when the broker has refused a message to `subject`. Returns true if that was a probe, or went to
+   * an instance subject.
+   */
   handleDenial(subject: string): boolean {
     const groupSubject = groupSubjectOf(subject);
     if (groupSubject === undefined) return this.#routes.get(subject)?.handleGroupDenial() === true;
     return this.#routes.get(groupSubject)?.handleInstanceDenial(inboxOf(subject)) === true;
   }
 
-  /** Sends the queued requests and all later ones without a probe, because the probe's response would come after the connection was closed. */
+  /**
+   * Sends the queued requests and all later ones without a probe, because the probe's response would come
+   * after the connection was closed.
+   */
   stop(): void {
     this.#isStopped = true;
     for (const route of this.#routes.values()) route.stop();

@@ -1,7 +1,9 @@
 /**
  * Selects the instance that gets the new requests of a `Route`, and keeps track of the health of instances.
  *
- * It sends two kinds of probes. A *discovery probe* goes to the queue group, so the broker picks a random instance. A *health check* goes to the subject of one instance. While no healthy instance is known, a *search* sends rounds of discovery probes, with backoff.
+ * It sends two kinds of probes. A *discovery probe* goes to the queue group, so the broker picks a random
+ * instance. A *health check* goes to the subject of one instance. While no healthy instance is known, a
+ * *search* sends rounds of discovery probes, with backoff.
  */
 import { backOffMs, type Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
@@ -39,16 +41,29 @@ const NO_SEARCH: Search = { kind: "idle" };
 
 /** The shortest time between two health checks of an instance. */
 const CHECK_INTERVAL_MIN_MS = 500;
-/** How often an instance is checked while it gets requests. Quick responses don't show that it is ready, because they may be refusals inside a batch. */
+/**
+ * How often an instance is checked while it gets requests. Quick responses don't show that it is ready,
+ * because they may be refusals inside a batch.
+ */
 const CHECK_INTERVAL_IN_USE_MS = 1000;
 /** The time between two rounds of a search. */
 const ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
-/** The number of rounds that almost certainly find a healthy instance. If one of two instances fails, they all miss the other in 1 of 4,000 cases. */
+/**
+ * The number of rounds that almost certainly find a healthy instance. If one of two instances fails, they all
+ * miss the other in 1 of 4,000 cases.
+ */
 const QUICK_ROUNDS = 4;
 const PROBES_PER_ROUND = 3;
-/** Limits the backoff for a while if the selected instance is unresponsive. Its broker may be frozen, with all other instances. They come back through other brokers after a second or two, and most probes still go to their old subscriptions. */
+/**
+ * Limits the backoff for a while if the selected instance is unresponsive. Its broker may be frozen, with all
+ * other instances. They come back through other brokers after a second or two, and most probes still go to
+ * their old subscriptions.
+ */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
-/** The time after which a client looks for another instance, by the state of the selected one. An instance subject is valid for longer. */
+/**
+ * The time after which a client looks for another instance, by the state of the selected one. An instance
+ * subject is valid for longer.
+ */
 const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
   ready: 5000,
   spread: 20,
@@ -56,7 +71,10 @@ const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
 };
 
 export class InstanceSelector {
-  /** The selected instance, and former ones that still have requests in flight. The key is an instance's id and connection. */
+  /**
+   * The selected instance, and former ones that still have requests in flight. The key is an instance's id
+   * and connection.
+   */
   readonly #instances = new Map<string, Instance<RoutedRequest>>();
   readonly #prober: Prober;
   #selection: Selection = { kind: "none" };
@@ -82,7 +100,10 @@ export class InstanceSelector {
     return selection.instance;
   }
 
-  /** Returns the instance to use when there is no time for a probe. That is the queue group if the selected instance's subject may have expired. */
+  /**
+   * Returns the instance to use when there is no time for a probe. That is the queue group if the selected
+   * instance's subject may have expired.
+   */
   fallbackInstance(): Instance<RoutedRequest> {
     const isRecent = this.#selectedForMs(this.#now) < REBALANCE_AFTER_MS.ready;
     return (isRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject);
@@ -142,21 +163,28 @@ export class InstanceSelector {
     const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
     search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.rounds), maxDelayMs);
 
-    // If the instance still responds after the quick rounds, all others are unready too, because the cluster itself fails.
+    // If the instance still responds after the quick rounds, all others are unready too, because the cluster
+    // itself fails.
     const isClusterFailing = search.rounds > QUICK_ROUNDS && current?.isUnresponsive(now) === false;
     const isUrgent = (hasStuckRequests || search.rounds > 1) && !isClusterFailing;
     const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
 
-  /** Handles a permission error for the group's subject. Returns true if a discovery probe has caused it. Later requests then go to the group, so that the broker denies them too, and their callers get the error. */
+  /**
+   * Handles a permission error for the group's subject. Returns true if a discovery probe has caused it.
+   * Later requests then go to the group, so that the broker denies them too, and their callers get the error.
+   */
   handleGroupDenial(): boolean {
     if (!this.#prober.handleDenial()) return false;
     this.#select(this.#registerGroup(this.#now));
     return true;
   }
 
-  /** Handles a permission error for the subject of the instance `id`. Returns false if nothing was sent to that instance. */
+  /**
+   * Handles a permission error for the subject of the instance `id`. Returns false if nothing was sent to
+   * that instance.
+   */
   handleInstanceDenial(id: string): boolean {
     const isKnown =
       this.#prober.isTesting(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
@@ -173,7 +201,10 @@ export class InstanceSelector {
     return this.dependencies.clock.now();
   }
 
-  /** The search, unless its next round is long overdue. A search outlasts short pauses, because calls that find no leader are retried after a delay. A new search for each retry would never back off. */
+  /**
+   * The search, unless its next round is long overdue. A search outlasts short pauses, because calls that
+   * find no leader are retried after a delay. A new search for each retry would never back off.
+   */
   get #activeSearch(): ActiveSearch | undefined {
     const now = this.#now;
     const search = this.#search;
@@ -226,7 +257,10 @@ export class InstanceSelector {
     return [...this.#instances.values()].filter((instance) => instance.id === id);
   }
 
-  /** Adds or updates an instance that has responded to a discovery probe, and forgets the instances that are no longer in use. */
+  /**
+   * Adds or updates an instance that has responded to a discovery probe, and forgets the instances that are
+   * no longer in use.
+   */
   #register(id: string, info: InstanceInfo, sentAt: Instant): Instance<RoutedRequest> {
     const selected = this.#selection.kind === "selected" ? this.#selection.instance : undefined;
     for (const [key, other] of this.#instances)
@@ -239,7 +273,10 @@ export class InstanceSelector {
     return instance;
   }
 
-  /** Registers the queue group as one instance, with its subject as its id. It stands for all instances whose own subjects can't be reached. */
+  /**
+   * Registers the queue group as one instance, with its subject as its id. It stands for all instances whose
+   * own subjects can't be reached.
+   */
   #registerGroup(sentAt: Instant): Instance<RoutedRequest> {
     const subject = this.groupSubject;
     return this.#register(subject, { state: "ready", subject, connection: "" }, sentAt);

@@ -2,9 +2,16 @@ import type { Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/** A request is sent at once only if its instance has responded within this time. So an idle client loses no write to an instance that hangs. */
+/**
+ * A request is sent at once only if its instance has responded within this time. So an idle client loses no
+ * write to an instance that hangs.
+ */
 const RECENT_RESPONSE_MS = 1000;
-/** A response counts as recent only if its request was sent within this time. The response may have waited in the socket while this process paused, and the broker may have closed the connection since. A member's broker does so after some seconds without a pong. */
+/**
+ * A response counts as recent only if its request was sent within this time. The response may have waited in
+ * the socket while this process paused, and the broker may have closed the connection since. A member's
+ * broker does so after some seconds without a pong.
+ */
 const RECENT_REQUEST_MS = 2000;
 /** An instance is unresponsive if it sends no response at all for this long after a health check. */
 const UNRESPONSIVE_MS = 400;
@@ -24,13 +31,19 @@ type Failover =
 const RESPONDED: Liveness = { kind: "responded" };
 const NO_FAILOVER: Failover = { kind: "none" };
 
-/** What a client knows of one instance of a service. Its states are independent: each of them can change while the others stay. */
+/**
+ * What a client knows of one instance of a service. Its states are independent: each of them can change while
+ * the others stay.
+ */
 export class Instance<Request> {
   /** The requests that await a response from this instance, with the time of sending, oldest first. */
   readonly inFlight = new Map<Request, Instant>();
   /** The readiness that the instance reported in its last response to a probe. */
   state: InstanceState = "ready";
-  /** "gone" means that the subject has expired or can't be reached. The instance may still respond to its in-flight requests. */
+  /**
+   * "gone" means that the subject has expired or can't be reached. The instance may still respond to its
+   * in-flight requests.
+   */
   subjectState: "valid" | "gone" = "valid";
   lastCheckAt = -Infinity;
   #liveness = RESPONDED;
@@ -66,7 +79,10 @@ export class Instance<Request> {
     if (this.#liveness.kind === "responded") this.#liveness = { kind: "awaiting-response", since: now };
   }
 
-  /** Records that a message to `subject` has reached no service. That is ignored if the instance has a newer subject by now. */
+  /**
+   * Records that a message to `subject` has reached no service. That is ignored if the instance has a newer
+   * subject by now.
+   */
   recordUndelivered(subject: string): void {
     if (subject === this.subject) this.subjectState = "gone";
   }

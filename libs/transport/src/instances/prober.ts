@@ -6,7 +6,10 @@ import type { Headers, RequestResult, Transport } from "../transport";
 export interface ProberDependencies {
   readonly transport: Pick<Transport, "request">;
   readonly clock: Clock;
-  /** Whether this connection may send to the inbox of an instance, and when that was learned. The probers of all subjects share it. */
+  /**
+   * Whether this connection may send to the inbox of an instance, and when that was learned. The probers of
+   * all subjects share it.
+   */
   readonly reachable: Map<string, { readonly isReachable: boolean; readonly at: Instant }>;
   /** Called for each probe that is answered or denied. */
   readonly onProbeResult?: ((headers: Headers | undefined) => void) | undefined;
@@ -28,13 +31,17 @@ const TIMEOUT_MS = 30_000;
 const REACHABILITY_TTL_MS = 60_000;
 
 /**
- * Sends the probes for one subject of a queue group. No service sees them, and the transport of every release answers them.
+ * Sends the probes for one subject of a queue group. No service sees them, and the transport of every release
+ * answers them.
  *
- * A user's permissions, an import or a leaf node may keep messages from an inbox. So an instance counts as found only when a probe to its
- * own subject has been answered.
+ * A user's permissions, an import or a leaf node may keep messages from an inbox. So an instance counts as
+ * found only when a probe to its own subject has been answered.
  */
 export class Prober {
-  /** The instances whose own subject is being tested, with the number of discovery probes that were sent before that test. */
+  /**
+   * The instances whose own subject is being tested, with the number of discovery probes that were sent
+   * before that test.
+   */
   readonly #underTest = new Map<string, number>();
   #discoveryCount = 0;
   #pendingDiscoveries = 0;
@@ -78,7 +85,10 @@ export class Prober {
     });
   }
 
-  /** Called when the broker has denied the subject of the group. Returns true if a discovery probe may have caused that. */
+  /**
+   * Called when the broker has denied the subject of the group. Returns true if a discovery probe may have
+   * caused that.
+   */
   handleDenial(): boolean {
     if (this.#pendingDiscoveries === 0) return false;
     this.#pendingDiscoveries -= 1;
@@ -111,7 +121,8 @@ export class Prober {
     if (isReachable === false) return this.listener.onGroupFound(sentAt);
     const testedAfter = this.#underTest.get(id);
     if (testedAfter === undefined) this.#testReachability(id, info.subject);
-    // Messages keep their order. So the test was dropped if its instance responds to a later discovery probe first.
+    // Messages keep their order. So the test was dropped if its instance responds to a later discovery probe
+    // first.
     else if (number > testedAfter) this.markUnreachable(id);
   }
 

@@ -3,13 +3,19 @@ import type { RequestResult } from "../transport";
 import type { RoutedRequest } from "./routed-request";
 
 export interface RequestQueueOptions {
-  /** A request that has found no instance for this time, or for half of its timeout, ends as "not-sent". Default: at its timeout. */
+  /**
+   * A request that has found no instance for this time, or for half of its timeout, ends as "not-sent".
+   * Default: at its timeout.
+   */
   readonly queueTimeoutMs?: number;
   /** Returns the "not-sent" result for such a request, with its reason. */
   readonly queueTimeoutResult?: (subject: string) => RequestResult;
 }
 
-/** The requests of a `Route` that wait for an instance, oldest first. A callback may add or remove requests while the queue is being processed. */
+/**
+ * The requests of a `Route` that wait for an instance, oldest first. A callback may add or remove requests
+ * while the queue is being processed.
+ */
 export class RequestQueue {
   readonly #expiryByRequest = new Map<RoutedRequest, Instant>();
 

@@ -15,7 +15,8 @@
  * | the former instance still fails after 1.5 s  | It copies all in-flight reads. The in-flight writes end with an unknown outcome. |
  * | some seconds have passed                     | It sends another discovery probe, so that new instances get clients.             |
  *
- * A write is sent again only if it certainly has not arrived. The number of probes doesn't depend on the number of requests.
+ * A write is sent again only if it certainly has not arrived. The number of probes doesn't depend on the
+ * number of requests.
  */
 import { DeadlineTimer, messageOf, type Instant } from "@quorate/base";
 import { serviceErrorHeaders } from "../headers";
@@ -84,7 +85,10 @@ export class Route {
     for (const request of this.#queue.takeAll()) this.#sendQueued(request, this.#selector.fallbackInstance());
   }
 
-  /** Fails the queued requests when the connection is lost. The transport itself ends the requests that are in flight. */
+  /**
+   * Fails the queued requests when the connection is lost. The transport itself ends the requests that are in
+   * flight.
+   */
   close(): void {
     this.#shutDown("closed");
     for (const request of this.#queue.takeAll()) request.callback({ kind: "not-sent" });
@@ -131,7 +135,9 @@ export class Route {
     this.#selector.probeWhileInUse(instance, now);
   }
 
-  /** True if `request` is a write that should wait for a ready instance, instead of going to this unready one. */
+  /**
+   * True if `request` is a write that should wait for a ready instance, instead of going to this unready one.
+   */
   #mustWaitForReady({ options }: RoutedRequest, { state }: Instance<RoutedRequest>): boolean {
     if (state !== "unready" || options.isWrite === false) return false;
     return this.#selector.searchDurationMs() < WAIT_FOR_READY_MS;
@@ -157,7 +163,10 @@ export class Route {
     }
   }
 
-  /** Sends a request that was queued. Its caller has returned by now, so the exception for a request that is too large becomes an error response. */
+  /**
+   * Sends a request that was queued. Its caller has returned by now, so the exception for a request that is
+   * too large becomes an error response.
+   */
   #sendQueued(request: RoutedRequest, instance: Instance<RoutedRequest>): void {
     if (this.#now >= request.deadline) return request.callback({ kind: "not-sent" });
     try {

@@ -8,9 +8,15 @@ export interface InstanceRequestOptions extends RequestOptions {
   readonly isWrite?: boolean;
 }
 
-/** A request inside a `Route`. Until its callback runs, it is either in the `RequestQueue` or in flight at one or more instances. */
+/**
+ * A request inside a `Route`. Until its callback runs, it is either in the `RequestQueue` or in flight at one
+ * or more instances.
+ */
 export interface RoutedRequest {
-  /** `undefined` means that nothing is sent: the caller only waits until an instance is selected, and then gets an empty response. */
+  /**
+   * `undefined` means that nothing is sent: the caller only waits until an instance is selected, and then
+   * gets an empty response.
+   */
   readonly payload: Uint8Array | undefined;
   readonly options: InstanceRequestOptions;
   readonly callback: (result: RequestResult) => void;

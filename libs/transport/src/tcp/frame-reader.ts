@@ -3,7 +3,10 @@ import type { LinkReceiver } from "../broker-link";
 import { HEAD_BYTES } from "./frame-writer";
 
 const LENGTH_BYTES = 4;
-/** The size limit of a frame: the 64 MiB that a broker carries at most in one message, and some room for the subjects and headers. */
+/**
+ * The size limit of a frame: the 64 MiB that a broker carries at most in one message, and some room for the
+ * subjects and headers.
+ */
 export const FRAME_BYTES_MAX = 65 * 1024 * 1024;
 /** The largest buffer that is reused for the next message. */
 const REUSED_BUFFER_BYTES_MAX = 1024 * 1024;
@@ -14,12 +17,16 @@ export class FrameError extends RangeError {
   readonly code = "frame";
 }
 
-/** Finds the messages in the bytes of a connection. Payloads are views that are valid until `receive` returns. */
+/**
+ * Finds the messages in the bytes of a connection. Payloads are views that are valid until `receive` returns.
+ */
 export class FrameReader {
   /** The buffer for a message that has arrived only in part. */
   #partial: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
   #partialBytes = 0;
-  /** The subject of the last message. The next message usually has the same, which then needs no new string. */
+  /**
+   * The subject of the last message. The next message usually has the same, which then needs no new string.
+   */
   #lastSubject = "";
 
   constructor(private readonly receive: LinkReceiver) {}
@@ -36,7 +43,10 @@ export class FrameReader {
     if (offset < bytes.length) this.#append(bytes, offset, bytes.length);
   }
 
-  /** Adds bytes to the partial message, and delivers it if it is complete. Returns how many of the bytes belong to it. */
+  /**
+   * Adds bytes to the partial message, and delivers it if it is complete. Returns how many of the bytes
+   * belong to it.
+   */
   #continuePartial(bytes: Buffer): number {
     const missing = Math.max(0, LENGTH_BYTES - this.#partialBytes);
     const head = Math.min(missing, bytes.length);

@@ -2,7 +2,10 @@ import type { Writable } from "node:stream";
 import { CHUNK_BYTES, ChunkPool } from "@quorate/base";
 import type { Headers } from "../transport";
 
-/** The size of a frame's head: the length of the rest of the frame, and the lengths of subject, reply subject and headers. */
+/**
+ * The size of a frame's head: the length of the rest of the frame, and the lengths of subject, reply subject
+ * and headers.
+ */
 export const HEAD_BYTES = 4 + 2 + 2 + 4;
 /** A character needs at most this many bytes in UTF-8. */
 const CHARACTER_BYTES_MAX = 3;

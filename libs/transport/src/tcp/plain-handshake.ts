@@ -8,7 +8,8 @@ const NONCE_BYTES = 24;
 const LINE_BYTES_MAX = 256;
 
 /**
- * Runs the dialing side of the handshake on an unencrypted connection. Both sides prove that they know the same key, without revealing it.
+ * Runs the dialing side of the handshake on an unencrypted connection. Both sides prove that they know the
+ * same key, without revealing it.
  *
  * @returns False if the other side doesn't know the key, or doesn't speak this protocol.
  */

@@ -16,7 +16,9 @@ export interface TcpChannelsOptions {
         readonly isEncrypted?: boolean | undefined;
       }
     | undefined;
-  /** The hosts that others connect to. Default: the one it listens at, or from which it reaches its broker. */
+  /**
+   * The hosts that others connect to. Default: the one it listens at, or from which it reaches its broker.
+   */
   readonly advertisedHosts?: readonly string[] | undefined;
 }
 
@@ -32,7 +34,10 @@ interface ExpectedChannel {
   readonly accepted: (channel: PeerChannel) => void;
 }
 
-/** The TLS settings. Both sides run Quorate, so they need no older version of TLS. They use a pre-shared key instead of certificates. */
+/**
+ * The TLS settings. Both sides run Quorate, so they need no older version of TLS. They use a pre-shared key
+ * instead of certificates.
+ */
 const TLS_OPTIONS = {
   minVersion: "TLSv1.3",
   maxVersion: "TLSv1.3",
@@ -43,7 +48,9 @@ const HANDSHAKE_MS = 3000;
 /** The most incoming connections, which is more than a cluster has processes. Further ones are closed. */
 const CONNECTIONS_MAX = 4096;
 
-/** Opens and accepts direct connections over TCP. They are encrypted where the traffic through the brokers is. */
+/**
+ * Opens and accepts direct connections over TCP. They are encrypted where the traffic through the brokers is.
+ */
 export class TcpChannels implements PeerChannels {
   readonly #expected = new Map<string, ExpectedChannel>();
   #server: Server | undefined;

@@ -1,4 +1,5 @@
-// Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded decoder script has run, so only the children of `WithDecoder` may use them.
+// Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded
+// decoder script has run, so only the children of `WithDecoder` may use them.
 import { NoResponseError, readText } from "../gateway/requests";
 import { ObservableValue } from "../observable-value";
 import type * as Decoder from "./main";
@@ -22,12 +23,18 @@ interface ScriptRules {
   createScript(code: string): string;
 }
 
-/** A Trusted Types policy that lets any script pass. That is safe, because the content security policy runs only the script whose hash it lists. */
+/**
+ * A Trusted Types policy that lets any script pass. That is safe, because the content security policy runs
+ * only the script whose hash it lists.
+ */
 const PASS_THROUGH_POLICY: ScriptRules = { createScript: (code) => code };
 
 export const isDecoderLoaded = new ObservableValue(false);
 
-/** Fetches and runs the decoder script. `import()` would need a wider content security policy, and browsers cache a failed import. */
+/**
+ * Fetches and runs the decoder script. `import()` would need a wider content security policy, and browsers
+ * cache a failed import.
+ */
 export async function loadDecoder(signal: AbortSignal): Promise<void> {
   const code = await readText("web-ui-decoder.js", signal);
   const policy =

@@ -1,4 +1,5 @@
-// The entry point of the decoder script, which decodes and compares values. It is loaded lazily, because with Kubernetes' types it is half as large as the main bundle.
+// The entry point of the decoder script, which decodes and compares values. It is loaded lazily, because with
+// Kubernetes' types it is half as large as the main bundle.
 export {
   compareValues,
   decodeValue,

@@ -45,7 +45,8 @@ export async function readRevisionAt(agoMs: number, current: number, signal: Abo
   const time = (await readOverview(signal)).time - agoMs;
   let low = 1;
   let high = current;
-  // Each request narrows the range to one step between its samples. Where the times are unknown, the range stays wide.
+  // Each request narrows the range to one step between its samples. Where the times are unknown, the range
+  // stays wide.
   for (let step = Infinity; step > 1 && low <= high;) {
     const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;

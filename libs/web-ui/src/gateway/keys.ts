@@ -1,4 +1,5 @@
-// Reads and writes keys. A key is a string here, percent-encoded by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
+// Reads and writes keys. A key is a string here, percent-encoded by `keyText`. In etcd's JSON, bytes are
+// base64, numbers are strings, and zeros are left out.
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -84,8 +85,8 @@ export async function* earlierVersions(
 }
 
 /**
- * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease. If it already has the new value, that
- * counts as success: an earlier attempt with an unknown outcome may have written it.
+ * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease. If it already
+ * has the new value, that counts as success: an earlier attempt with an unknown outcome may have written it.
  *
  * @param value `undefined` deletes the key.
  */

@@ -1,4 +1,5 @@
-// Finds locks and elections by searching. Each consists only of keys `NAME/LEASE`, with the lease id in hexadecimal, and no member keeps a list of them.
+// Finds locks and elections by searching. Each consists only of keys `NAME/LEASE`, with the lease id in
+// hexadecimal, and no member keeps a list of them.
 import { latin1ToBytes } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
@@ -42,7 +43,10 @@ interface RangeJson {
   readonly more?: boolean;
 }
 
-/** Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches their result. */
+/**
+ * Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches
+ * their result.
+ */
 export class LockSearch {
   #cachedResult: { readonly result: LockSearchResult; readonly searchedAt: number } | undefined;
   #leaseResult: LockSearchResult | undefined;
@@ -69,7 +73,10 @@ export class LockSearch {
   }
 }
 
-/** Scans the first keys under `prefix`. It requests only what the user may read, so that the audit log gets no refusals. */
+/**
+ * Scans the first keys under `prefix`. It requests only what the user may read, so that the audit log gets no
+ * refusals.
+ */
 async function searchKeys(
   prefix: string,
   readable: readonly KeyRange[],
@@ -106,7 +113,10 @@ async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   return { names, isComplete: allIds.length <= SCANNED_LEASES_MAX };
 }
 
-/** Reads the wait queues of locks as their contenders do: the key that was created first holds the lock. The reads are serializable, so they need no quorum. */
+/**
+ * Reads the wait queues of locks as their contenders do: the key that was created first holds the lock. The
+ * reads are serializable, so they need no quorum.
+ */
 export async function readQueues(
   names: readonly string[],
   readable: readonly KeyRange[],

@@ -14,7 +14,9 @@ const CODES_BY_NAME: Readonly<Record<string, number>> = {
 };
 
 const LOGOUT_TIMEOUT_MS = 5000;
-/** The timeout of a request. A gateway times out much sooner itself, so only one that hangs takes this long. */
+/**
+ * The timeout of a request. A gateway times out much sooner itself, so only one that hangs takes this long.
+ */
 const REQUEST_TIMEOUT_MS = 30_000;
 
 /** The gateway has responded with an error. */
@@ -65,7 +67,10 @@ export interface CallOptions {
   readonly token?: string;
 }
 
-/** The user's login. Its token is in `sessionStorage`, and so lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
+/**
+ * The user's login. Its token is in `sessionStorage`, and so lasts as long as the tab. It is no cookie, so
+ * other sites can't make the browser send it.
+ */
 export const session = {
   /** True from a refusal for lack of a valid token until the next login. */
   needsLogin: new ObservableValue(false),
@@ -80,7 +85,8 @@ export const session = {
   },
 
   async logIn(name: string, password: string): Promise<void> {
-    // With the pseudo-token "health", a login works even without a leader. The web UI then shows only the members.
+    // With the pseudo-token "health", a login works even without a leader. The web UI then shows only the
+    // members.
     const { token } = await call<{ token: string }>(
       "auth/authenticate",
       { name, password },
@@ -94,7 +100,10 @@ export const session = {
     else this.needsLogin.set(false);
   },
 
-  /** Revokes the token in the cluster, so that a stolen copy is useless. This tab forgets the token even if that fails. */
+  /**
+   * Revokes the token in the cluster, so that a stolen copy is useless. This tab forgets the token even if
+   * that fails.
+   */
   async logOut(): Promise<void> {
     const revocation = call("auth/logout", {}, { deadline: AbortSignal.timeout(LOGOUT_TIMEOUT_MS) });
     sessionStorage.removeItem("token");
@@ -147,7 +156,8 @@ export async function* stream<Result>(
       }
     }
   } finally {
-    // Frees the connection, because a browser opens only six to a host. Cancelling fails if the stream has failed already.
+    // Frees the connection, because a browser opens only six to a host. Cancelling fails if the stream has
+    // failed already.
     reader.cancel().catch(() => undefined);
   }
 }
@@ -185,14 +195,18 @@ async function post(path: string, request: object, options: CallOptions): Promis
     await mapNetworkError(response.text()),
     response.headers.get("Quorate-Outcome") === "unknown",
   );
-  // A health-only token is refused nearly everywhere although it is valid. So only a refused overview proves that it has expired.
+  // A health-only token is refused nearly everywhere although it is valid. So only a refused overview proves
+  // that it has expired.
   const provesExpiry = !session.isHealthOnly || path === "inspection/overview";
   if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);
   throw refusal;
 }
 
-/** Converts network errors to a `NoResponseError`. Each browser has its own message for a broken connection, and none of them names the host. */
+/**
+ * Converts network errors to a `NoResponseError`. Each browser has its own message for a broken connection,
+ * and none of them names the host.
+ */
 function mapNetworkError<T>(step: Promise<T>): Promise<T> {
   return step.catch(() => Promise.reject(new NoResponseError()));
 }

@@ -1,7 +1,10 @@
 import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
 import { call, session } from "./requests";
 
-/** The user's permissions. They only decide what the web UI offers and requests. The members still check each request. */
+/**
+ * The user's permissions. They only decide what the web UI offers and requests. The members still check each
+ * request.
+ */
 export interface Rights {
   readonly readable: readonly KeyRange[];
   /** The ranges of the read permissions as the roles list them, not merged. */

@@ -1,4 +1,5 @@
-// Sources that follow changes by a watch. Each keeps the revision to resume from in its value, so a failure loses no event.
+// Sources that follow changes by a watch. Each keeps the revision to resume from in its value, so a failure
+// loses no event.
 import { afterPrefix } from "@quorate/base";
 import { parseKeyText } from "@quorate/inspection";
 import {
@@ -53,7 +54,10 @@ export interface ChangeList<Item> extends WatchPosition {
   readonly items: readonly Item[];
   /** How many changes were left out as noise. */
   readonly noiseCount: number;
-  /** The store's revision when the list was first read. The watch has caught up once `nextRevision` is beyond it. */
+  /**
+   * The store's revision when the list was first read. The watch has caught up once `nextRevision` is beyond
+   * it.
+   */
   readonly firstRevision: number;
 }
 
@@ -69,7 +73,10 @@ interface WatchJson {
 
 const ZERO = Uint8Array.of(0);
 
-/** Follows the history of a key. The versions since its creation take one read each. Earlier ones need a watch through the whole history of the store, so that is done only on request, or if the key is deleted. */
+/**
+ * Follows the history of a key. The versions since its creation take one read each. Earlier ones need a watch
+ * through the whole history of the store, so that is done only on request, or if the key is deleted.
+ */
 export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
     needs: "watches",
@@ -151,7 +158,10 @@ function startAt(nextRevision: number): WatchPosition {
   return { nextRevision, compactRevision: undefined };
 }
 
-/** Whether a watch can resume at its last position. After a restore the store may be behind that position, and the changes shown so far no longer apply. */
+/**
+ * Whether a watch can resume at its last position. After a restore the store may be behind that position, and
+ * the changes shown so far no longer apply.
+ */
 function isResumable<T extends WatchPosition>(last: T | undefined, revision: number): last is T {
   return last !== undefined && last.nextRevision <= revision + 1;
 }

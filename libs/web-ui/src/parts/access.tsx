@@ -17,7 +17,10 @@ export function useRightsSource(): Live<Rights> {
   return useLive(RIGHTS, [session.user]);
 }
 
-/** Renders its children once the user's rights are loaded. Stale rights will do, because the members check each request. */
+/**
+ * Renders its children once the user's rights are loaded. Stale rights will do, because the members check
+ * each request.
+ */
 export function WithRights({
   children,
 }: {
@@ -31,7 +34,10 @@ export function WithRights({
   );
 }
 
-/** Shows its children if the user may read all of a range. Otherwise it sends no request, and lists the ranges that the user may read. */
+/**
+ * Shows its children if the user may read all of a range. Otherwise it sends no request, and lists the ranges
+ * that the user may read.
+ */
 export function IfReadable({
   range,
   routeForPrefix = (prefix) => ({ view: "keys", prefix }),

@@ -34,7 +34,10 @@ const SECONDS_BY_KEY: Readonly<Record<string, number>> = {
 const NEARBY_FRACTION = 0.015;
 const TOOLTIP_EVENTS_MAX = 3;
 
-/** A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over time. */
+/**
+ * A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over
+ * time.
+ */
 export function Chart({ title, times, lines, scale, events, selectedTime, onSelect }: ChartProps): VNode {
   const first = times[0]!;
   const last = times.at(-1)!;

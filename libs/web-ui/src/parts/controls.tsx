@@ -1,4 +1,5 @@
-// The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes, and so keeps the focus.
+// The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes,
+// and so keeps the focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { goTo, useRoute } from "../router";
@@ -78,7 +79,10 @@ export function Toggle({
   );
 }
 
-/** The Previous and Next buttons of a paginated list. They stand above the list, so that a keyboard reaches them at once. */
+/**
+ * The Previous and Next buttons of a paginated list. They stand above the list, so that a keyboard reaches
+ * them at once.
+ */
 export function Pager({
   list,
   itemsLabel,
@@ -114,7 +118,10 @@ export function Pager({
   );
 }
 
-/** The heading of the details that the user has just opened. It takes the focus, which also scrolls it into view on a small screen. */
+/**
+ * The heading of the details that the user has just opened. It takes the focus, which also scrolls it into
+ * view on a small screen.
+ */
 export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {

@@ -255,7 +255,8 @@ function ChangeTitle({
 }
 
 /**
- * Shows what a version has changed. `older` is the next version in the list, and compacted ones may lie between the two.
+ * Shows what a version has changed. `older` is the next version in the list, and compacted ones may lie
+ * between the two.
  *
  * @param props `older` is the next version in the list. Compacted ones may lie between the two.
  */

@@ -83,7 +83,10 @@ export function KeyEditor({
   );
 }
 
-/** Moves the focus when the form and the buttons replace each other. It would otherwise be lost with the removed element. */
+/**
+ * Moves the focus when the form and the buttons replace each other. It would otherwise be lost with the
+ * removed element.
+ */
 function useFocusAfterSwitch(isOpen: boolean): { current: HTMLDivElement | null } {
   const container = useRef<HTMLDivElement>(null);
   const wasOpen = useRef(isOpen);

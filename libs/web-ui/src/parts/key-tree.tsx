@@ -45,7 +45,10 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/** Returns the entries that belong to this page. The first page also includes the large entries of later pages, for rankings by size. */
+/**
+ * Returns the entries that belong to this page. The first page also includes the large entries of later
+ * pages, for rankings by size.
+ */
 function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const end = keyRange(next).start;

@@ -34,7 +34,10 @@ export interface TableProps {
 /** The most columns that fit on a narrow screen. */
 const NARROW_COLUMNS_MAX = 6;
 
-/** A responsive table. Where it doesn't fit, page.css shows each row as a block, with the column's title above each cell. */
+/**
+ * A responsive table. Where it doesn't fit, page.css shows each row as a block, with the column's title above
+ * each cell.
+ */
 export function Table({ head, rows, numeric, empty }: TableProps): VNode {
   if (rows.length === 0) return <p class="quiet">{empty}</p>;
   const classOf = (column: number): string | undefined => (numeric.includes(column) ? "number" : undefined);

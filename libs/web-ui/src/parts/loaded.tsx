@@ -6,7 +6,8 @@ import type { Write } from "../writing";
 import { Age } from "./times";
 
 /**
- * Shows the value of a source, and says if it is missing or stale. The prop `to` completes the error message "Can't …".
+ * Shows the value of a source, and says if it is missing or stale. The prop `to` completes the error message
+ * "Can't …".
  *
  * @param props `to` completes "Can't …".
  */
@@ -42,7 +43,8 @@ export function Loaded<T>({
 }
 
 /**
- * Says why a write has failed, and whether it may have been applied. The prop `to` completes the error message "Can't …".
+ * Says why a write has failed, and whether it may have been applied. The prop `to` completes the error
+ * message "Can't …".
  *
  * @param props `to` completes "Can't …".
  */
@@ -76,7 +78,8 @@ export function WriteButton({
   readonly children: ComponentChildren;
 }): VNode {
   const click = (event: MouseEvent): void => {
-    // Double clicks are ignored. After a fast write, the second click would hit the button that has replaced the first one.
+    // Double clicks are ignored. After a fast write, the second click would hit the button that has replaced
+    // the first one.
     if (event.detail > 1 || write.isRunning) event.preventDefault();
     else onPress?.();
   };

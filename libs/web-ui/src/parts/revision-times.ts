@@ -11,7 +11,10 @@ interface Times {
   readonly byRevision: ReadonlyMap<number, RevisionTime>;
 }
 
-/** Returns the write times of these revisions, as far as they are known. Errors are ignored: the times never go stale, and without them the web UI only shows less. */
+/**
+ * Returns the write times of these revisions, as far as they are known. Errors are ignored: the times never
+ * go stale, and without them the web UI only shows less.
+ */
 export function useRevisionTimes(revisions: readonly number[]): ReadonlyMap<number, RevisionTime> {
   const latest = useRef(revisions);
   latest.current = revisions;

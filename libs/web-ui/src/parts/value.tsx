@@ -5,7 +5,9 @@ import { readableValue, type ValueContext } from "../values/readable-value";
 import { useCopy } from "./command";
 
 const SHOWN_CHARACTERS_MAX = 200_000;
-/** How long the object URL of a download stays valid. The browser reads the data some time after the click. */
+/**
+ * How long the object URL of a download stays valid. The browser reads the data some time after the click.
+ */
 const OBJECT_URL_TTL_MS = 60_000;
 
 /** Shows a value in full, with buttons to copy and to download it. */

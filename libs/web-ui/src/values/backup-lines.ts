@@ -17,7 +17,8 @@ type BackupReports = Pick<OverviewDetails, "backups" | "reportedBackups">;
 const NO_AGENT = "No backup agent runs. Start one: quorate backup agent --target DIRECTORY.";
 
 /**
- * Returns the paragraphs of the card for backups. Agents report their own work, and the timeline has the manual backups.
+ * Returns the paragraphs of the card for backups. Agents report their own work, and the timeline has the
+ * manual backups.
  *
  * @param events The timeline, oldest first.
  * @param now By the gateway's clock, which may be behind the agent's.
@@ -52,7 +53,8 @@ function lastBackupText(
   const isEventNewer =
     backupEvent !== undefined &&
     (!last || (backupEvent.time > last.createdAt && backupEvent.id !== `backup/${last.id}`));
-  // A running agent knows what its target contains now. An event only says that a backup was once made, perhaps to another target.
+  // A running agent knows what its target contains now. An event only says that a backup was once made,
+  // perhaps to another target.
   if (agent)
     return [
       agentSummary ?? "The agent has no backup yet.",

@@ -6,7 +6,9 @@ export interface ChartScale {
   readonly ticks: readonly number[];
 }
 
-/** A peak of this multiple of the usual value counts as a burst. It would flatten the rest of a linear chart. */
+/**
+ * A peak of this multiple of the usual value counts as a burst. It would flatten the rest of a linear chart.
+ */
 const BURST_FACTOR = 6;
 
 /**

@@ -1,7 +1,8 @@
 /**
  * Returns the name of the lock or election that a key contends for, if it does.
  *
- * @param lease The key's lease, in decimal. Contenders that share a lease append a dash and a number to their keys.
+ * @param lease The key's lease, in decimal. Contenders that share a lease append a dash and a number to their
+ *   keys.
  */
 export function contenderName(key: string, lease: string): string | undefined {
   const [, name, id] = /^(.*)\/(-?[0-9a-f]+)(?:-\d+)?$/s.exec(key) ?? [];

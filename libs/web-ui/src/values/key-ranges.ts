@@ -2,7 +2,10 @@ import { afterPrefix } from "@quorate/base";
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "./latin1";
 
-/** A half-open range of keys. They are binary strings, with one character for each byte, which compare as the bytes do. */
+/**
+ * A half-open range of keys. They are binary strings, with one character for each byte, which compare as the
+ * bytes do.
+ */
 export interface KeyRange {
   readonly start: string;
   readonly end: string;

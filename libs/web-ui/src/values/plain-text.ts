@@ -1,6 +1,8 @@
 const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Returns `undefined` unless the bytes are UTF-8 without control characters other than tabs and line ends. */
+/**
+ * Returns `undefined` unless the bytes are UTF-8 without control characters other than tabs and line ends.
+ */
 export function decodePlainText(bytes: Uint8Array): string | undefined {
   try {
     const text = DECODER.decode(bytes);

@@ -6,7 +6,10 @@ export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
   readonly title: string;
   readonly text: string;
-  /** The text for the Copy button: text as it is stored, and a Kubernetes object as it is shown. Missing for binary values. */
+  /**
+   * The text for the Copy button: text as it is stored, and a Kubernetes object as it is shown. Missing for
+   * binary values.
+   */
   readonly copyText: string | undefined;
   /** How many bytes at the end were truncated from `text`. */
   readonly cutBytes: number;
@@ -23,7 +26,9 @@ export interface ValueContext {
 const PREVIEW_BYTES_MAX = 1024;
 const DUMP_BYTES_MAX = 16 * 1024;
 const DUMP_LINE_BYTES = 16;
-/** Deeper levels aren't indented further. Otherwise a megabyte of brackets would become terabytes of spaces. */
+/**
+ * Deeper levels aren't indented further. Otherwise a megabyte of brackets would become terabytes of spaces.
+ */
 const INDENT_MAX = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
@@ -53,7 +58,10 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
   };
 }
 
-/** Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else the size. */
+/**
+ * Returns a short preview of a value: the name of a Kubernetes object, the beginning of a short text, or else
+ * the size.
+ */
 export function previewOf(key: string, value: Uint8Array): string {
   if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
   return truncateText(
@@ -72,7 +80,10 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Pretty-prints JSON by changing only white space. `JSON.stringify` would round large numbers and drop repeated names. */
+/**
+ * Pretty-prints JSON by changing only white space. `JSON.stringify` would round large numbers and drop
+ * repeated names.
+ */
 function indentJson(json: string): string {
   let depth = 0;
   const newLine = (change: number): string => {

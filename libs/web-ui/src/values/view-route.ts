@@ -1,11 +1,17 @@
-/** The state of a view. It is stored in the URL's hash, so that links, reloading and the back button work. The names of the fields are the query parameters. Keys are percent-encoded by `keyText`. */
+/**
+ * The state of a view. It is stored in the URL's hash, so that links, reloading and the back button work. The
+ * names of the fields are the query parameters. Keys are percent-encoded by `keyText`.
+ */
 export interface ViewRoute {
   readonly view: string;
   readonly prefix?: string | undefined;
   readonly key?: string | undefined;
   /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /** The pagination of each list: where its pages after the first begin, up to the shown one. See {@link pageStarts}. */
+  /**
+   * The pagination of each list: where its pages after the first begin, up to the shown one. See
+   * {@link pageStarts}.
+   */
   readonly page?: readonly string[] | undefined;
   /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;

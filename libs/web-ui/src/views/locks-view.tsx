@@ -87,7 +87,9 @@ function lockCells(
   ];
 }
 
-/** Names a contender. An election's candidate names itself in its value. For a lock, only the lease is known. */
+/**
+ * Names a contender. An election's candidate names itself in its value. For a lock, only the lease is known.
+ */
 function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>

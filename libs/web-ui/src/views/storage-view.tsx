@@ -31,7 +31,10 @@ import { backupLines } from "../values/backup-lines";
 import { prefixRange } from "../values/key-ranges";
 import { choiceOrFirst, linkTo } from "../values/view-route";
 
-/** The sizes of prefixes are polled rarely, because measuring them costs a member more than any other request of the web UI. */
+/**
+ * The sizes of prefixes are polled rarely, because measuring them costs a member more than any other request
+ * of the web UI.
+ */
 const PREFIXES_POLL_MS = 60_000;
 const LEASES_MAX = 10;
 const LEASES_POLL_MS = 2000;

@@ -17,7 +17,10 @@ export interface EtcdAuthRows {
 
 const ENABLED = utf8("authEnabled");
 const REVISION = utf8("authRevision");
-/** The auth revision of an etcd without users. It is also used for the oldest databases, which have no revision. */
+/**
+ * The auth revision of an etcd without users. It is also used for the oldest databases, which have no
+ * revision.
+ */
 const FIRST_REVISION = 1;
 
 export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {

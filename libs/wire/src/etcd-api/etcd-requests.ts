@@ -59,7 +59,10 @@ export function decodeCompactRequest(bytes: Uint8Array): CompactRequest {
   return { revision: revisionFromWire(message.revision), physical: message.physical ?? false };
 }
 
-/** @returns The revision up to which to hash; 0 means the current one. @throws {DecodeError} */
+/**
+ * @returns The revision up to which to hash; 0 means the current one.
+ * @throws {DecodeError}
+ */
 export function decodeHashKvRequest(bytes: Uint8Array): Revision {
   return revisionFromWire(decodeMessage("HashKVRequest", etcdserverpb.HashKVRequest, bytes).revision);
 }
@@ -155,7 +158,8 @@ function requestOp(message: etcdserverpb.RequestOp.$Properties): RequestOp {
 
 function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   const result = COMPARE_RESULTS[message.result ?? 0];
-  // etcd accepts any number here and then treats the condition as true. No client sends one, so it is refused.
+  // etcd accepts any number here and then treats the condition as true. No client sends one, so it is
+  // refused.
   if (result === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
   return {
     key: message.key ?? EMPTY_BYTES,

@@ -63,8 +63,8 @@ const CACHED_ENCODERS_MAX = 64;
 /**
  * Encodes responses of the core as etcdserverpb messages for clients.
  *
- * It writes the fields directly instead of building message objects first, because a node does this for every key that
- * it returns. Each method returns new bytes. `raftTerm` is the member's current term.
+ * It writes the fields directly instead of building message objects first, because a node does this for every
+ * key that it returns. Each method returns new bytes. `raftTerm` is the member's current term.
  */
 export class ResponseEncoder {
   /** The encoded `cluster_id` and `member_id`, which are equal in all headers. */
@@ -80,7 +80,10 @@ export class ResponseEncoder {
       .finish();
   }
 
-  /** Returns the encoder for responses in the name of another member, or this one if `memberId` is `undefined`. */
+  /**
+   * Returns the encoder for responses in the name of another member, or this one if `memberId` is
+   * `undefined`.
+   */
   forMember(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
     const cached = this.#encodersByMember.get(memberId);
@@ -231,8 +234,8 @@ function writeTxn(writer: Writer, response: TxnResponse): void {
 }
 
 /**
- * The header of a response inside a transaction contains only the revision at that point. The header of a nested
- * transaction is empty.
+ * The header of a response inside a transaction contains only the revision at that point. The header of a
+ * nested transaction is empty.
  */
 function writeResponseOp(writer: Writer, op: ResponseOp): void {
   switch (op.kind) {

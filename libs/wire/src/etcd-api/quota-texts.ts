@@ -1,7 +1,10 @@
 import { quotaSubjectText } from "@quorate/protocol";
 import { QUOTAS_MAX, type QuotaError, type QuotaExceededError } from "@quorate/state-machine";
 
-/** Returns the message of a quota error for a client. It is never one of etcd's, because etcd's clients take those for a full store or retry them. */
+/**
+ * Returns the message of a quota error for a client. It is never one of etcd's, because etcd's clients take
+ * those for a full store or retry them.
+ */
 export function quotaErrorText(error: QuotaError): string {
   switch (error.code) {
     case "quota-exceeded":

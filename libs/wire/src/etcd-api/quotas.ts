@@ -56,7 +56,10 @@ export function decodeQuotaQuery(bytes: Uint8Array): QuotaQuery {
   };
 }
 
-/** Returns a bytes field, or `EMPTY_BYTES` if it is absent. protobufjs has a plain empty array for absent bytes. */
+/**
+ * Returns a bytes field, or `EMPTY_BYTES` if it is absent. protobufjs has a plain empty array for absent
+ * bytes.
+ */
 function bytesOrEmpty(field: Uint8Array | null | undefined): Uint8Array {
   return field == null || field.length === 0 ? EMPTY_BYTES : field;
 }

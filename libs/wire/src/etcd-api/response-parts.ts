@@ -12,8 +12,8 @@ import {
 import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quorate/protocol";
 
 /**
- * The size of one part of a large response. With its envelope it stays below 512 KiB, so the transport doesn't split
- * it again.
+ * The size of one part of a large response. With its envelope it stays below 512 KiB, so the transport
+ * doesn't split it again.
  */
 export const PART_BYTES = 448 * 1024;
 /** The size limit of a response, because no gRPC client accepts a larger message. Measuring stops there. */
@@ -22,7 +22,11 @@ const TOTAL_BYTES_MAX = 2 ** 31;
 /** The number of key-values to visit between two pauses: a fraction of a millisecond. */
 const KEY_VALUES_PER_PAUSE = 4096;
 
-/** Yields the encoded fields of a response without its header. The total size comes first, then the parts of {@link PART_BYTES}; the last one may be smaller. `undefined` means that the caller may pause here. A response above {@link TOTAL_BYTES_MAX} has a size, but no parts. */
+/**
+ * Yields the encoded fields of a response without its header. The total size comes first, then the parts of
+ * {@link PART_BYTES}; the last one may be smaller. `undefined` means that the caller may pause here. A
+ * response above {@link TOTAL_BYTES_MAX} has a size, but no parts.
+ */
 export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 
 /** The field `count` of a RangeResponse, with the value 0. */
@@ -37,7 +41,10 @@ type KeyOp = Exclude<ResponseOp, { kind: "txn" }>;
 const OP_BYTES = 16;
 const KEY_VALUE_BYTES = 24;
 
-/** True if the encoded response is larger than about `bytes`, or has unread key-values. Stops counting as soon as the result is known. */
+/**
+ * True if the encoded response is larger than about `bytes`, or has unread key-values. Stops counting as soon
+ * as the result is known.
+ */
 export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
   return subtractSize(op, bytes) < 0;
 }
@@ -81,7 +88,8 @@ function kvsOf(op: KeyOp): readonly KeyValue[] {
 export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
-  // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for it in parts.
+  // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for
+  // it in parts.
   if (totalBytes === 0 && op.kind === "range")
     return yield* generateParts(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
   yield* generateParts(totalBytes, (writer) => response.write(writer, op));
@@ -89,14 +97,18 @@ export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): Respo
 
 type KeyChunks = Iterable<readonly Uint8Array[]>;
 
-/** Encodes the `keys` of a LeaseTimeToLiveResponse in parts. Both arguments yield the same keys: the first is read to measure them, the second to write them. */
+/**
+ * Encodes the `keys` of a LeaseTimeToLiveResponse in parts. Both arguments yield the same keys: the first is
+ * read to measure them, the second to write them.
+ */
 export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): ResponseParts {
   let totalBytes = 0;
   for (const chunk of measured) {
     totalBytes += repeatedSize(chunk);
     yield undefined;
   }
-  // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in parts.
+  // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in
+  // parts.
   if (totalBytes === 0)
     return yield* generateParts(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
   yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, written));
@@ -144,7 +156,10 @@ const OP_FIELDS: Readonly<Record<ResponseOp["kind"], number>> = {
 
 type RangeTrailer = Pick<RangeResponse, "more" | "count">;
 
-/** Measures a response, and then writes it. Two passes are needed, because each length is written before its content. */
+/**
+ * Measures a response, and then writes it. Two passes are needed, because each length is written before its
+ * content.
+ */
 class MeasuredResponse {
   /** The size of each response in a transaction, with its header. */
   readonly #sizes = new Map<ResponseOp, number>();
@@ -212,7 +227,9 @@ class MeasuredResponse {
   }
 }
 
-/** The revision in the header of a response inside a transaction. The header of a nested transaction has none. */
+/**
+ * The revision in the header of a response inside a transaction. The header of a nested transaction has none.
+ */
 function headerRevision(op: ResponseOp): number {
   return op.kind === "txn" ? 0 : op.response.revision;
 }

@@ -72,7 +72,8 @@ function createRequest(message: etcdserverpb.WatchCreateRequest.$Properties): Wa
   const rangeEnd = message.rangeEnd ?? EMPTY_BYTES;
   return {
     kind: "create",
-    // An empty key means the smallest possible one. Unlike in a range request, an empty end means a single key.
+    // An empty key means the smallest possible one. Unlike in a range request, an empty end means a single
+    // key.
     range: {
       key: key.length === 0 ? FIRST_KEY : new Uint8Array(key),
       rangeEnd: rangeEnd.length === 0 ? undefined : new Uint8Array(rangeEnd),
@@ -102,7 +103,10 @@ export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event
   return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
 }
 
-/** Writes all fields except the events. It writes them directly, without a message object, because a gateway does this for every event. */
+/**
+ * Writes all fields except the events. It writes them directly, without a message object, because a gateway
+ * does this for every event.
+ */
 function writeHead(response: WatchResponse): Writer {
   const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();
@@ -144,8 +148,8 @@ function withEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array
 }
 
 /**
- * Encodes a watch id, to be put in front of a response from {@link encodeWatchResponse} without one. Protobuf fields
- * may come in any order. So a response for many watchers is encoded once, and only the id differs.
+ * Encodes a watch id, to be put in front of a response from {@link encodeWatchResponse} without one. Protobuf
+ * fields may come in any order. So a response for many watchers is encoded once, and only the id differs.
  */
 export function encodeWatchId(watchId: bigint): Uint8Array {
   return watchId === 0n

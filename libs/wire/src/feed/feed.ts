@@ -43,8 +43,8 @@ export interface FeedSpan extends AuthStamp {
 
 export interface FeedBatchHead extends FeedSpan {
   /**
-   * True if the events are left out, because nobody watches or because they are too large for one message. The fan-out
-   * then reads them as history.
+   * True if the events are left out, because nobody watches or because they are too large for one message.
+   * The fan-out then reads them as history.
    */
   readonly bare: boolean;
   /** Set if the events are too large to be sent. Each changed key then starts with one of these prefixes. */
@@ -70,7 +70,10 @@ export interface FeedPosition extends AuthStamp {
   readonly compactRevision: Revision;
   /** True if authentication is enabled, so that users must log in. */
   readonly isAuthEnabled: boolean;
-  /** True if the feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
+  /**
+   * True if the feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all
+   * fan-outs.
+   */
   readonly atOwnSubject: boolean;
   /** See `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
@@ -128,7 +131,10 @@ export type HistoryResponse =
       readonly isUnconfirmed?: true;
     };
 
-/** Encodes a batch of the feed. It copies each value once, into memory that can be transferred to another thread. */
+/**
+ * Encodes a batch of the feed. It copies each value once, into memory that can be transferred to another
+ * thread.
+ */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
@@ -156,7 +162,11 @@ export function encodeBareBatch(span: FeedSpan, traces?: RevisionTraces): Uint8A
   return encodeFeedBatch({ ...span, bare: true, traces }, []);
 }
 
-/** The events are views into `bytes`. @throws {DecodeError} */
+/**
+ * The events are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
   const message = decodeMessage("FeedBatch", wire.FeedBatch, bytes);
   return {
@@ -294,7 +304,11 @@ export function encodeHistoryEvents(head: HistoryHead, events: readonly EventWit
   return writer.takeOnlyPart();
 }
 
-/** The events are views into `bytes`. @throws {DecodeError} */
+/**
+ * The events are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
   const message = decodeMessage("HistoryResponse", wire.HistoryResponse, bytes);
   const revision = revisionOf(message.revision);

@@ -4,7 +4,10 @@ import type { SourceId } from "@quorate/watch";
 
 const wire = quorate.internal.v1;
 
-/** The request of a candidate to the leader. A candidate is a fan-out that publishes the event subjects, or is ready to. */
+/**
+ * The request of a candidate to the leader. A candidate is a fan-out that publishes the event subjects, or is
+ * ready to.
+ */
 export interface PublisherElectionRequest {
   readonly source: SourceId;
   /** The newest published revision that the candidate knows, or 0 if it knows none. */
@@ -14,7 +17,9 @@ export interface PublisherElectionRequest {
 }
 
 export interface PublisherElectionResponse {
-  /** The fan-out that must publish. `undefined` if the responding node isn't the leader, and so doesn't know. */
+  /**
+   * The fan-out that must publish. `undefined` if the responding node isn't the leader, and so doesn't know.
+   */
   readonly holder: SourceId | undefined;
   /** The newest published revision that any publisher has reported; 0 if there is none. */
   readonly published: Revision;

@@ -40,8 +40,8 @@ describe("command batches", () => {
     );
   });
 
-  // From each of these sizes on, a length takes one byte more: first the length of the command, then that of the
-  // request in it.
+  // From each of these sizes on, a length takes one byte more: first the length of the command, then that of
+  // the request in it.
   it.each(boundaryValues(2 ** 7 - 2, 2 ** 7, 2 ** 14 - 3, 2 ** 14, 2 ** 21 - 4, 2 ** 21))(
     "encode a request of %i bytes",
     (size) => {

@@ -19,8 +19,8 @@ import { decodeQuotaCommand, decodeQuotaQuery } from "../etcd-api/quotas";
 const { RawCommandBatch } = quorate.internal.v1;
 
 /**
- * An undecoded command: its kind and its encoded request. The request is an etcdserverpb message of a client, or a
- * lease command of the leader.
+ * An undecoded command: its kind and its encoded request. The request is an etcdserverpb message of a client,
+ * or a lease command of the leader.
  */
 export interface RawCommand {
   readonly kind: Exclude<Command["kind"], "membership" | "voided">;
@@ -63,14 +63,17 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
-/** The arena for the payloads of entries. Nothing else is allocated here, so that the entries in Raft's cache keep no other data in memory. */
+/**
+ * The arena for the payloads of entries. Nothing else is allocated here, so that the entries in Raft's cache
+ * keep no other data in memory.
+ */
 const entryMemory = new ByteArena();
 
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * It computes the size first and then writes each request once. A generic writer would copy it four times, because of
- * the two levels of nesting.
+ * It computes the size first and then writes each request once. A generic writer would copy it four times,
+ * because of the two levels of nesting.
  *
  * @param within Encodes the payload as this field of a message, after the encoded other fields.
  */
@@ -106,8 +109,8 @@ export function encodeCommandBatch(
 /**
  * Decodes the payload of a command entry. Byte fields are views into `payload`.
  *
- * Each command is decoded alone, with the same function that a gateway uses to validate it. So every node can apply
- * what a gateway accepts, however deep it is nested.
+ * Each command is decoded alone, with the same function that a gateway uses to validate it. So every node can
+ * apply what a gateway accepts, however deep it is nested.
  *
  * @throws {DecodeError} A command is malformed or of an unknown kind.
  */
@@ -115,7 +118,11 @@ export function decodeCommandBatch(payload: Uint8Array): Command[] {
   return decodeRawCommandBatch(payload).map(decodeCommand);
 }
 
-/** Like {@link decodeCommandBatch}, but leaves the commands encoded. @throws {DecodeError} */
+/**
+ * Like {@link decodeCommandBatch}, but leaves the commands encoded.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeRawCommandBatch(payload: Uint8Array): RawCommand[] {
   return decodeMessage("CommandBatch", RawCommandBatch, payload).commands.map((message) => {
     const raw = rawCommand(message);
@@ -169,8 +176,8 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
 }
 
 /**
- * True if all members can apply every command of the batch. Checked before a batch enters the log, because a member
- * stops at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
+ * True if all members can apply every command of the batch. Checked before a batch enters the log, because a
+ * member stops at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
  * @param since For each kind that needs a cluster version above 12, that version.
@@ -237,8 +244,8 @@ function writeHead(target: Uint8Array, start: number, field: number, contentLeng
 }
 
 /**
- * Reads the tag and length at `start` of a length-delimited field with a number below 16. Returns `undefined` if there
- * is no complete one before `limit`.
+ * Reads the tag and length at `start` of a length-delimited field with a number below 16. Returns `undefined`
+ * if there is no complete one before `limit`.
  */
 function readHead(
   source: Uint8Array,

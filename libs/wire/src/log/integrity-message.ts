@@ -1,7 +1,10 @@
 import { toSafeCounter, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
 import type { ApplyReport } from "@quorate/state-machine";
 
-/** A hash of the applied state. If two members have different hashes at the same index, their data have diverged. */
+/**
+ * A hash of the applied state. If two members have different hashes at the same index, their data have
+ * diverged.
+ */
 export interface EffectDigest {
   readonly index: number;
   readonly hash: number;
@@ -15,8 +18,8 @@ export interface Corruption {
 }
 
 /**
- * Messages between members about corrupt data. They travel together with Raft messages, but the Raft core doesn't see
- * them.
+ * Messages between members about corrupt data. They travel together with Raft messages, but the Raft core
+ * doesn't see them.
  */
 export interface IntegrityMessage {
   readonly effects?: EffectDigest;

@@ -1,8 +1,14 @@
 type Headers = Readonly<Record<string, string>>;
 
-/** The header of a proposal while more requests wait in its gateway. It names the client whose requests they are. */
+/**
+ * The header of a proposal while more requests wait in its gateway. It names the client whose requests they
+ * are.
+ */
 const BACKLOG_HEADER = "Quorate-Backlog";
-/** The header of the leader's response while it wants smaller batches. It has the highest cost that a batch may have. */
+/**
+ * The header of the leader's response while it wants smaller batches. It has the highest cost that a batch
+ * may have.
+ */
 const BATCH_COST_HEADER = "Quorate-Batch-Cost";
 const CLIENT_CHARACTERS_MAX = 128;
 

@@ -52,7 +52,10 @@ function voidedText(index: number): string {
   return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
 }
 
-/** Whether the request may have taken effect. A member may fail to encode the response of a write that it has applied. */
+/**
+ * Whether the request may have taken effect. A member may fail to encode the response of a write that it has
+ * applied.
+ */
 export function mayHaveTakenEffect({ code, isVoided }: Failure): boolean {
   return code === "internal" && isVoided !== true;
 }

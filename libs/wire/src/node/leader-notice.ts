@@ -211,8 +211,9 @@ function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): Stor
 }
 
 /**
- * Returns whether a notice is older than the last one of its sender, because its term is lower. A last notice without a leader
- * doesn't count: a candidate announces its new term before that is durable, and may have restarted without it.
+ * Returns whether a notice is older than the last one of its sender, because its term is lower. A last notice
+ * without a leader doesn't count: a candidate announces its new term before that is durable, and may have
+ * restarted without it.
  *
  * @param last `undefined` if the sender has sent no notice yet.
  */

@@ -66,13 +66,18 @@ export function encodeTimelineRequest(json: string): Uint8Array {
   return wire.MaintenanceRequest.encode({ timeline: json }).finish();
 }
 
-/** Returns `undefined` for another kind of maintenance request. @throws {DecodeError} */
+/**
+ * Returns `undefined` for another kind of maintenance request.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeTimelineRequest(bytes: Uint8Array): string | undefined {
   return decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes).timeline ?? undefined;
 }
 
 /**
- * Decodes a UsageRequest. The fields are copies, because computing the response takes many turns of the event loop.
+ * Decodes a UsageRequest. The fields are copies, because computing the response takes many turns of the event
+ * loop.
  *
  * @throws {DecodeError}
  */
@@ -95,7 +100,11 @@ function queryFromWire(message: quorate.internal.v1.MaintenanceRequest.$Properti
   throw new DecodeError("MaintenanceRequest", "its kind is not known");
 }
 
-/** Decodes a member's response to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
+/**
+ * Decodes a member's response to "hash-kv" or "hash-state". `undefined`: it has no hash.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeHashResponse(
   bytes: Uint8Array,
 ): { hash: number; revision: number; compactRevision: number } | undefined {
@@ -114,12 +123,20 @@ export function decodeHashResponse(
   };
 }
 
-/** Returns the time from which events are wanted. @throws {DecodeError} */
+/**
+ * Returns the time from which events are wanted.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeEventsRequest(bytes: Uint8Array): number {
   return saturatingNumber(decodeMessage("EventsRequest", quorate.api.v1.EventsRequest, bytes).since);
 }
 
-/** Returns the revisions. @throws {DecodeError} */
+/**
+ * Returns the revisions.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeRevisionTimesRequest(bytes: Uint8Array): number[] {
   const { revisions } = decodeMessage("RevisionTimesRequest", quorate.api.v1.RevisionTimesRequest, bytes);
   return revisions.map((revision) => saturatingNumber(revision));

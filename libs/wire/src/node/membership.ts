@@ -31,8 +31,8 @@ export interface MembershipChangeRequest {
 }
 
 /**
- * Encodes the payload of a configuration entry. "leave-joint" has an empty payload, because the Raft core creates this
- * entry itself.
+ * Encodes the payload of a configuration entry. "leave-joint" has an empty payload, because the Raft core
+ * creates this entry itself.
  */
 export function encodeMembershipEntry(request: MembershipRequest): Uint8Array {
   if (request.change.kind === "leave-joint") return EMPTY_BYTES;

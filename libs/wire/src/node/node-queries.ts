@@ -1,4 +1,8 @@
-/** The queries that a process may send to a raft-node, besides that for its status. Each query has its own response type here. In the protocol they are fields of the status request and of its response, where members of 0.4.0 expect them. */
+/**
+ * The queries that a process may send to a raft-node, besides that for its status. Each query has its own
+ * response type here. In the protocol they are fields of the status request and of its response, where
+ * members of 0.4.0 expect them.
+ */
 import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
@@ -41,7 +45,10 @@ export interface StatusWithBackups extends NodeStatus {
   readonly backups: string | undefined;
 }
 
-/** A status report: what a gateway, fan-out or backup agent reports about itself to a member. See `StatusReport` in node.proto. */
+/**
+ * A status report: what a gateway, fan-out or backup agent reports about itself to a member. See
+ * `StatusReport` in node.proto.
+ */
 export interface StatusReport {
   readonly sender: string;
   readonly kind: string;
@@ -68,7 +75,10 @@ export interface ExpiredLease {
   readonly index: number;
 }
 
-/** The parcel kind of queries. A query that comes as a parcel and requests only the status gets a parcel of {@link NODE_STATUSES} as its response. */
+/**
+ * The parcel kind of queries. A query that comes as a parcel and requests only the status gets a parcel of
+ * {@link NODE_STATUSES} as its response.
+ */
 export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
@@ -140,7 +150,11 @@ export function encodeNodeQueryResponse(
   }).finish();
 }
 
-/** Also decodes a {@link StatusWithReports}, whose metrics are empty. @throws {DecodeError} */
+/**
+ * Also decodes a {@link StatusWithReports}, whose metrics are empty.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeStatusWithMetrics(bytes: Uint8Array): StatusWithMetrics {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
   return {
@@ -162,7 +176,10 @@ export function decodeStatusWithBackups(bytes: Uint8Array): StatusWithBackups {
   return { ...statusFromWire(message), backups: message.backups || undefined };
 }
 
-/** @returns `undefined` if no lease has expired. @throws {DecodeError} */
+/**
+ * @returns `undefined` if no lease has expired.
+ * @throws {DecodeError}
+ */
 export function decodeExpiredLeases(bytes: Uint8Array): ExpiredLeaseList | undefined {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
   return message.expiredLeases.length > 0 ? expiredLeasesFromWire(message) : undefined;

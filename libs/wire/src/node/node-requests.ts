@@ -35,7 +35,10 @@ export interface ProposeRequest {
   readonly expectedTerm: Term;
   /** An encoded command batch, which becomes the payload of the log entry. */
   readonly batch: Uint8Array;
-  /** A random 64-bit id, new at each start of the gateway. Together with `sequence` it identifies the proposal. */
+  /**
+   * A random 64-bit id, new at each start of the gateway. Together with `sequence` it identifies the
+   * proposal.
+   */
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: RespondAs;
@@ -43,11 +46,17 @@ export interface ProposeRequest {
   readonly leavesUnread?: boolean | undefined;
   /** The trace contexts, if some commands are sampled for tracing. */
   readonly traces?: readonly CommandTrace[] | undefined;
-  /** The write stamps, if some commands are from the client library. The leader keeps a client's writes in order by them. */
+  /**
+   * The write stamps, if some commands are from the client library. The leader keeps a client's writes in
+   * order by them.
+   */
   readonly stamps?: readonly StampedCommands[] | undefined;
 }
 
-/** The member to name in response headers, no matter which member responds. So clients of a gateway always see the same member, as with an etcd endpoint. `undefined` means the member that responds. */
+/**
+ * The member to name in response headers, no matter which member responds. So clients of a gateway always see
+ * the same member, as with an etcd endpoint. `undefined` means the member that responds.
+ */
 export type RespondAs = MemberId | undefined;
 
 export interface ReadRequest {
@@ -59,7 +68,10 @@ export interface ReadRequest {
   readonly answerAs?: RespondAs;
   /** True if the gateway prefers one large response, which it fetches in parts, to several slices. */
   readonly takesLarge?: boolean;
-  /** How long the reads may take. "long": they are interleaved with other work, and a read that needs several steps is postponed. "steps": the request is such a postponed read. Default: they are short. */
+  /**
+   * How long the reads may take. "long": they are interleaved with other work, and a read that needs several
+   * steps is postponed. "steps": the request is such a postponed read. Default: they are short.
+   */
   readonly length?: "long" | "steps" | undefined;
   /** True if the request has one slice, whose whole range is wanted as a large response. */
   readonly inParts?: boolean;
@@ -98,8 +110,8 @@ export type Result = { readonly cost?: CommandCost } & (
       /** For a response with only a part of a range: where the rest starts. */
       readonly next?: Uint8Array;
       /**
-       * The id of a large response. `bytes` then contains only its header, and the rest must be fetched in parts from
-       * the same member.
+       * The id of a large response. `bytes` then contains only its header, and the rest must be fetched in
+       * parts from the same member.
        */
       readonly large?: bigint;
     }
@@ -125,8 +137,8 @@ export type RefusalReason =
   /** Another leader's entry has replaced this one before it was committed. */
   | "superseded"
   /**
-   * The outcome is unknown: the node has restarted since the requested term. It may have accepted this request before
-   * that, because the broker can deliver a request twice.
+   * The outcome is unknown: the node has restarted since the requested term. It may have accepted this
+   * request before that, because the broker can deliver a request twice.
    */
   | "restarted"
   /** Another membership change is in progress, or this leader may not change the membership yet. */
@@ -163,7 +175,10 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
 
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
-/** Converts a proposal to a request within the same process. It encodes only the batch, which the log needs as bytes. The batch's memory never changes. */
+/**
+ * Converts a proposal to a request within the same process. It encodes only the batch, which the log needs as
+ * bytes. The batch's memory never changes.
+ */
 export function toProposeRequest({
   expectedTerm,
   gateway,
@@ -210,7 +225,11 @@ function encodeProposal({
   return encodeCommandBatch(commands, { others: otherFields, field: BATCH_FIELD });
 }
 
-/** `batch` is a view into `bytes`. @throws {DecodeError} */
+/**
+ * `batch` is a view into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
   const message = decodeMessage("ProposeRequest", wire.ProposeRequest, bytes);
   return {
@@ -248,12 +267,19 @@ export function encodeReadRequest({
   }).finish();
 }
 
-/** Encodes the request for a part of a large response. It is sent as a read request, because broker permissions are given by subject. */
+/**
+ * Encodes the request for a part of a large response. It is sent as a read request, because broker
+ * permissions are given by subject.
+ */
 export function encodeResponsePartRequest(part: ResponsePartRequest): Uint8Array {
   return encodeReadRequest({ reads: [], serializable: false, part });
 }
 
-/** The reads are views into `bytes`. @throws {DecodeError} */
+/**
+ * The reads are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
   const { serializable, answerAs, takesLarge } = message;
@@ -288,7 +314,11 @@ export function encodeResult(result: Result): Uint8Array {
   return wire.Result.encode(resultToWire(result)).finish();
 }
 
-/** The results are views into `bytes`. @throws {DecodeError} */
+/**
+ * The results are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeNodeResponse(bytes: Uint8Array): NodeResponse {
   const { results, refused } = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
   if (results) return { kind: "results", results: (results.results ?? []).map(resultFromWire) };

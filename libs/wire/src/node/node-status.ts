@@ -55,7 +55,9 @@ export interface NodeStatus {
   readonly alarms: readonly Alarm[];
   /** The removed members that an active alarm still names. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
-  /** True if the log has lost entries. Until it has them again, the member serves no requests and can't lead. */
+  /**
+   * True if the log has lost entries. Until it has them again, the member serves no requests and can't lead.
+   */
   readonly repairing: boolean;
   /** Unsafe options of this start, such as "--force-new-cluster". The operator must remove them again. */
   readonly unsafeOptions: readonly string[];
@@ -64,17 +66,24 @@ export interface NodeStatus {
   /** The highest cluster version that this member supports. */
   readonly clusterVersionMax: number;
   readonly integrity: IntegrityStatus;
-  /** The index of the entry at which the member is blocked, because it can't apply it. 0 means that it isn't blocked. */
+  /**
+   * The index of the entry at which the member is blocked, because it can't apply it. 0 means that it isn't
+   * blocked.
+   */
   readonly heldIndex: number;
   /** Number of requests since the start that had no effect, because no member could apply them. */
   readonly voidedRequests: number;
-  /** What the automatic replacement of members does or waits for, as a text for people. Only a leader has one. */
+  /**
+   * What the automatic replacement of members does or waits for, as a text for people. Only a leader has one.
+   */
   readonly healing?: string;
   /** The state of the witness, as this member sees it. */
   readonly witness?: string;
   /** The addresses of the witness objects of the current voters, if they have any. */
   readonly witnessObjects?: readonly string[];
-  /** The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it. */
+  /**
+   * The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it.
+   */
   readonly authVersion?: number;
   /** Fields of the response to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;

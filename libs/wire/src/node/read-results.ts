@@ -28,8 +28,8 @@ const PARTIAL_RESPONSE = 1;
 const PARTIAL_NEXT = 2;
 
 /**
- * Encodes a ReadResponse with these results. A large response spends most of its time in copies, and here each value is copied only
- * once: all sizes are known before the first byte is written.
+ * Encodes a ReadResponse with these results. A large response spends most of its time in copies, and here
+ * each value is copied only once: all sizes are known before the first byte is written.
  *
  * @param allocate Returns memory of the given size.
  */

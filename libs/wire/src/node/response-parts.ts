@@ -9,7 +9,10 @@ export interface ResponsePartRequest {
   readonly response: bigint;
   /** The number of the part, from 0. */
   readonly index: number;
-  /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole response. */
+  /**
+   * The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole
+   * response.
+   */
   readonly neededFrom: number;
   /** If true, only the size of the response is requested. */
   readonly isSizeOnly?: boolean;
@@ -45,7 +48,11 @@ export function encodeResponsePart({ totalBytes, content }: ResponsePart): Uint8
   return ReadResponse.encode({ part: { totalBytes, content } }).finish();
 }
 
-/** `content` is a view into `bytes`. Returns `undefined` for any other read response. @throws {DecodeError} */
+/**
+ * `content` is a view into `bytes`. Returns `undefined` for any other read response.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeResponsePart(bytes: Uint8Array): ResponsePart | undefined {
   const { part } = decodeMessage("ReadResponse", ReadResponse, bytes);
   if (!part) return undefined;

@@ -6,7 +6,10 @@ const { SiteResult } = quorate.internal.v1;
 export interface SiteChangeRequest {
   readonly kind: "site";
   readonly isFailover: boolean;
-  /** The site that gets the votes. It is empty for a failover, which selects the site of the reachable members. */
+  /**
+   * The site that gets the votes. It is empty for a failover, which selects the site of the reachable
+   * members.
+   */
   readonly site: string;
   readonly dryRun: boolean;
   readonly source?: string;

@@ -3,7 +3,10 @@ import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** A run of consecutive commands in a proposal that came in one message of a client, with that message's stamp. See `WriteSequence`. */
+/**
+ * A run of consecutive commands in a proposal that came in one message of a client, with that message's
+ * stamp. See `WriteSequence`.
+ */
 export interface StampedCommands {
   /** The position of the first command in the batch, from 0. */
   readonly position: number;
@@ -13,7 +16,10 @@ export interface StampedCommands {
   readonly givenUp: number;
   /** The part of the epoch that the leader counts within its term. */
   readonly generation: number;
-  /** The `sequence` of a proposal that must have arrived before, because it has earlier writes of the same keys. 0: none. */
+  /**
+   * The `sequence` of a proposal that must have arrived before, because it has earlier writes of the same
+   * keys. 0: none.
+   */
   readonly after: number;
 }
 

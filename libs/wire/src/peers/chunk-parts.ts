@@ -19,7 +19,10 @@ export interface ChunkPart {
 const CHUNK_BYTES_MAX = 2 ** 30;
 const READ_TIME_HEADER = "Quorate-Reading-Ms";
 
-/** Returns the response to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
+/**
+ * Returns the response to a request for `range`. That is the chunk itself if the range covers it, or if the
+ * request names none.
+ */
 export function encodeChunkPart(
   chunk: Uint8Array,
   range: PartRange | undefined,
@@ -31,7 +34,10 @@ export function encodeChunkPart(
   return quorate.raft.v1.SnapshotChunk.encode({ part }).finish();
 }
 
-/** @returns `undefined` for a whole chunk. `bytes` is a view into the response. @throws {DecodeError} */
+/**
+ * @returns `undefined` for a whole chunk. `bytes` is a view into the response.
+ * @throws {DecodeError}
+ */
 export function decodeChunkPart(response: Uint8Array): ChunkPart | undefined {
   const { part } = decodeMessage("SnapshotChunk", quorate.raft.v1.SnapshotChunk, response);
   if (part == null) return undefined;
@@ -48,7 +54,10 @@ export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties |
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
 }
 
-/** Returns the header that says how long the sender needed to read its response. Without it, the receiver would take a slow disk for a congested link. */
+/**
+ * Returns the header that says how long the sender needed to read its response. Without it, the receiver
+ * would take a slow disk for a congested link.
+ */
 export function readTimeHeaders(ms: number): Record<string, string> {
   return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }

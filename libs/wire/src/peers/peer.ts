@@ -48,18 +48,30 @@ export interface PeerEnvelope {
   readonly messages: readonly Message[];
   /** True if the sender has applied an entry that removed the receiver from the cluster. */
   readonly receiverRemoved?: boolean | undefined;
-  /** The cluster version that the sender has applied. It is `undefined` if the sender's data are too corrupt for it to start. */
+  /**
+   * The cluster version that the sender has applied. It is `undefined` if the sender's data are too corrupt
+   * for it to start.
+   */
   readonly clusterVersion?: number | undefined;
-  /** The highest cluster version that the sender supports. It is `undefined` if the sender's data are too corrupt for it to start. */
+  /**
+   * The highest cluster version that the sender supports. It is `undefined` if the sender's data are too
+   * corrupt for it to start.
+   */
   readonly clusterVersionMax?: number | undefined;
   /** True if the envelope's format is unknown here. Its messages can't be read. */
   readonly unreadable?: boolean | undefined;
   readonly integrity?: IntegrityMessage | undefined;
-  /** Set if the sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
+  /**
+   * Set if the sender has dropped an envelope of the receiver, because it knows this other start of the
+   * receiver.
+   */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
-/** The arena for the data of entries. Nothing else is allocated here, so that the entries in Raft's cache keep no other data in memory. */
+/**
+ * The arena for the data of entries. Nothing else is allocated here, so that the entries in Raft's cache keep
+ * no other data in memory.
+ */
 const entryMemory = new ByteArena();
 
 /** Encodes an envelope into new memory. */
@@ -98,8 +110,8 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
 }
 
 /**
- * Decodes an envelope. The entries' data are copied, because they live longer than the receive buffer. For an envelope
- * with an unknown format, returns everything but the messages.
+ * Decodes an envelope. The entries' data are copied, because they live longer than the receive buffer. For an
+ * envelope with an unknown format, returns everything but the messages.
  *
  * @throws {DecodeError} `bytes` is malformed or contains a message of an unknown kind.
  */

@@ -70,7 +70,11 @@ export function encodeSnapshotRows(columns: readonly ColumnRows[]): Uint8Array {
   }).finish();
 }
 
-/** Keys and values are views into `bytes`. @throws {DecodeError} */
+/**
+ * Keys and values are views into `bytes`.
+ *
+ * @throws {DecodeError}
+ */
 export function decodeSnapshotRows(bytes: Uint8Array): ColumnRows[] {
   return decodeMessage("SnapshotRows", wire.SnapshotRows, bytes).columns.map((rows) => {
     const { column = "", keys = [], values = [] } = rows;
@@ -130,8 +134,8 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
 }
 
 /**
- * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks in the
- * same order.
+ * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks
+ * in the same order.
  */
 export function chainChunk(previousHash: Uint8Array, rows: Uint8Array): Uint8Array {
   return createHash("sha256").update(previousHash).update(rows).digest();
@@ -153,8 +157,9 @@ export type BackupRequest =
   | { readonly kind: "close"; readonly transfer: number };
 
 /**
- * Encodes a request to a member. A member that can't serve it answers with {@link encodeSnapshotGone}. For the first
- * chunk, this means that the member has too many open transfers. For a later one, it means that the transfer was closed.
+ * Encodes a request to a member. A member that can't serve it answers with {@link encodeSnapshotGone}. For
+ * the first chunk, this means that the member has too many open transfers. For a later one, it means that the
+ * transfer was closed.
  */
 export function encodeBackupRequest(request: BackupRequest): Uint8Array {
   const { transfer } = request;

@@ -11,7 +11,9 @@ import {
 } from "@quorate/protocol";
 import { isAllowedReplySubject, isServiceInbox, Subjects, type NodeOperation } from "./subjects";
 
-/** The role of a broker user. A process may have several: `quorate member` is a node, a gateway and a fan-out. */
+/**
+ * The role of a broker user. A process may have several: `quorate member` is a node, a gateway and a fan-out.
+ */
 export type BrokerRole = (typeof BROKER_ROLES)[number];
 
 export const BROKER_ROLES = ["node", "gateway", "fanout", "client", "admin", "backup"] as const;
@@ -19,14 +21,20 @@ export const BROKER_ROLES = ["node", "gateway", "fanout", "client", "admin", "ba
 /** The user whose permissions are computed. */
 export interface BrokerUser {
   readonly roles: readonly BrokerRole[];
-  /** The subject token of this user's inboxes. It is `undefined` for an anonymous user, all of whom share {@link ANONYMOUS_INBOX}. */
+  /**
+   * The subject token of this user's inboxes. It is `undefined` for an anonymous user, all of whom share
+   * {@link ANONYMOUS_INBOX}.
+   */
   readonly user: string | undefined;
   /**
-   * Nodes only: the member id as in subjects. `*`: any member, for a process with its own broker, where members need
-   * no separate users.
+   * Nodes only: the member id as in subjects. `*`: any member, for a process with its own broker, where
+   * members need no separate users.
    */
   readonly member?: string;
-  /** For applications only: the key prefixes whose change events the user may subscribe to. Default: all events that are published. */
+  /**
+   * For applications only: the key prefixes whose change events the user may subscribe to. Default: all
+   * events that are published.
+   */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -63,7 +71,10 @@ interface Grant {
   readonly queue: QueueRule | undefined;
 }
 
-/** The subjects that a broker substitutes for the reply subjects of requests that another account sends through a service import. */
+/**
+ * The subjects that a broker substitutes for the reply subjects of requests that another account sends
+ * through a service import.
+ */
 const IMPORTED_REPLIES = "_R_.>";
 
 const NODE_CLIENTS = ["gateway", "fanout"] as const;
@@ -89,8 +100,8 @@ const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = 
 };
 
 /**
- * The groups of public subjects. Operators (`admin`) may call every method. Clients may call all methods of some groups, and of the others
- * those that `OPERATIONS` opens to them.
+ * The groups of public subjects. Operators (`admin`) may call every method. Clients may call all methods of
+ * some groups, and of the others those that `OPERATIONS` opens to them.
  */
 const API_GROUPS: Readonly<
   Record<ApiService, { readonly client: readonly string[]; readonly servedBy: Server }>
@@ -116,8 +127,8 @@ function methodsForClients(service: ApiService): string[] {
 type Server = keyof typeof SERVICE_QUEUE;
 
 /**
- * The permissions for each subject, by the method or field of {@link Subjects} that builds it. A new one needs a row
- * here, otherwise this does not compile. The specs compare the rows with the subjects.
+ * The permissions for each subject, by the method or field of {@link Subjects} that builds it. A new one
+ * needs a row here, otherwise this does not compile. The specs compare the rows with the subjects.
  */
 const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly Grant[] } = {
   raft: ({ internal, self }) => [publish(["node"], `${internal}.raft.${self}.*`)],
@@ -132,8 +143,8 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node"], `${internal}.founding.*`),
     subscribe(["node"], `${internal}.founding.${self}`),
   ],
-  // An empty message is a query for the leader. The broker can't tell it from a message that names a leader, so all who may
-  // ask could also send a wrong name. That would cost a retry, but can't cause a wrong write.
+  // An empty message is a query for the leader. The broker can't tell it from a message that names a leader,
+  // so all who may ask could also send a wrong name. That would cost a retry, but can't cause a wrong write.
   leader: ({ internal }) => [
     publish(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
     subscribe(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
@@ -209,7 +220,8 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
     subscribe(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
   ],
-  // The second last token tells the content: `r` for responses, `i` for feeds, `s` for the parts of a large request that was accepted.
+  // The second last token tells the content: `r` for responses, `i` for feeds, `s` for the parts of a large
+  // request that was accepted.
   inbox: ({ api, user }) => [
     subscribe(
       [...NODE_CLIENTS, ...APPLICATIONS, "backup"],
@@ -278,7 +290,10 @@ export interface BrokerUserOptions {
   };
 }
 
-/** Matches the subjects that clients choose: their inboxes, and events, whose subjects contain keys. A denial there must not end a process. The probes still check inboxes. */
+/**
+ * Matches the subjects that clients choose: their inboxes, and events, whose subjects contain keys. A denial
+ * there must not end a process. The probes still check inboxes.
+ */
 const CHOSEN_BY_CLIENTS = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );
@@ -304,8 +319,9 @@ export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser):
 }
 
 /**
- * Returns a subject for each pattern that matches it but has no subscribers: no member has id 0. Patterns without
- * wildcards are left out, because they name subjects in use. So are events, because their subscribers use wildcards.
+ * Returns a subject for each pattern that matches it but has no subscribers: no member has id 0. Patterns
+ * without wildcards are left out, because they name subjects in use. So are events, because their subscribers
+ * use wildcards.
  */
 function probeSubjects(patterns: readonly string[]): string[] {
   return patterns

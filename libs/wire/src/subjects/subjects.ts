@@ -14,7 +14,10 @@ export type NodeOperation =
   | "seat"
   | "backup";
 
-/** Builds all subjects of a cluster. Those that only its services use begin with `q.CLUSTER`. Member ids are hexadecimal, without leading zeros. */
+/**
+ * Builds all subjects of a cluster. Those that only its services use begin with `q.CLUSTER`. Member ids are
+ * hexadecimal, without leading zeros.
+ */
 export class Subjects extends PublicSubjects {
   /** Nodes announce the leader here. Other processes ask for it here. */
   readonly leader: string;
@@ -60,13 +63,17 @@ export class Subjects extends PublicSubjects {
     return `${this.#internal}.claim.${hexId(member)}`;
   }
 
-  /** The subject on which nodes ask `member` whether it has data, before they bootstrap the cluster. Requests about replacing members come here too. */
+  /**
+   * The subject on which nodes ask `member` whether it has data, before they bootstrap the cluster. Requests
+   * about replacing members come here too.
+   */
   bootstrap(member: bigint): string {
     return `${this.#internal}.founding.${hexId(member)}`;
   }
 
   node(member: bigint, operation: NodeOperation): string {
-    // Requests mostly go to the same subject again. The same string object is found in a map without being hashed again.
+    // Requests mostly go to the same subject again. The same string object is found in a map without being
+    // hashed again.
     const last = this.#lastNode[operation];
     if (last?.member === member) return last.subject;
     const subject = `${this.#internal}.node.${hexId(member)}.${operation}`;
@@ -85,8 +92,8 @@ export class Subjects extends PublicSubjects {
   }
 
   /**
-   * A gateway asks the fan-out `source` here for a watch stream. Permissions for {@link Subjects.watchControl} include
-   * this subject.
+   * A gateway asks the fan-out `source` here for a watch stream. Permissions for
+   * {@link Subjects.watchControl} include this subject.
    */
   watchOpenAt(source: bigint): string {
     return `${this.#internal}.watch.stream.open-${hexId(source)}`;
@@ -98,8 +105,9 @@ export class Subjects extends PublicSubjects {
   }
 
   /**
-   * Reserved for new kinds of messages from one member to another, so that they need no new permission in the brokers of users. As with
-   * Raft's messages, only `from` may publish here. `undefined` stands for any member, in a subscription.
+   * Reserved for new kinds of messages from one member to another, so that they need no new permission in the
+   * brokers of users. As with Raft's messages, only `from` may publish here. `undefined` stands for any
+   * member, in a subscription.
    */
   peerExtension(from: bigint | undefined, to: bigint, name: string): string {
     return `${this.#internal}.ext.peer.${from === undefined ? "*" : hexId(from)}.${hexId(to)}.${name}`;
@@ -121,7 +129,11 @@ export class Subjects extends PublicSubjects {
   }
 }
 
-/** True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal subject where only the responding process may publish, and so forge a message between members. So responses go only to inboxes and to subjects outside the cluster. */
+/**
+ * True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal
+ * subject where only the responding process may publish, and so forge a message between members. So responses
+ * go only to inboxes and to subjects outside the cluster.
+ */
 export function isAllowedReplySubject(reply: string): boolean {
   return !/^(?:q|quorate)\.[^.]*\.(?!inbox\.)/.test(reply);
 }
@@ -129,7 +141,10 @@ export function isAllowedReplySubject(reply: string): boolean {
 /** The beginning of the name of a service's inbox. */
 export const SERVICE_INBOX_TAG = "service-";
 
-/** True for the inbox of a service. An application that had its response sent there would forge the response of a member. */
+/**
+ * True for the inbox of a service. An application that had its response sent there would forge the response
+ * of a member.
+ */
 export function isServiceInbox(subject: string): boolean {
   return subject.includes(`.${SERVICE_INBOX_TAG}`) && SERVICE_INBOX.test(subject);
 }
@@ -137,8 +152,8 @@ export function isServiceInbox(subject: string): boolean {
 const SERVICE_INBOX = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+\\.${SERVICE_INBOX_TAG}`);
 
 /**
- * Returns the sender of a message on a subject of {@link Subjects.raft} or {@link Subjects.snapshot}. Trustworthy,
- * because the broker lets only this member publish there. `undefined` for any other subject.
+ * Returns the sender of a message on a subject of {@link Subjects.raft} or {@link Subjects.snapshot}.
+ * Trustworthy, because the broker lets only this member publish there. `undefined` for any other subject.
  */
 export function senderOf(subject: string): bigint | undefined {
   const [prefix, , group, from, to, ...extraTokens] = subject.split(".");
@@ -147,7 +162,10 @@ export function senderOf(subject: string): bigint | undefined {
   return from !== undefined && /^[0-9a-f]{1,16}$/.test(from) ? parseHexId(from) : undefined;
 }
 
-/** Returns the only member that answers on a subject of {@link Subjects.node}. `undefined` for any other subject. */
+/**
+ * Returns the only member that answers on a subject of {@link Subjects.node}. `undefined` for any other
+ * subject.
+ */
 export function respondingMember(subject: string): bigint | undefined {
   const [prefix, , group, member, operation, ...extraTokens] = subject.split(".");
   if (prefix !== "q" || group !== "node" || operation === undefined || extraTokens.length > 0)
@@ -160,7 +178,10 @@ export function hasOneReceiver(subject: string): boolean {
   return /^q\.[^.]+\.(?:raft|snap|node)\./.test(subject);
 }
 
-/** True if the messages to this subject are about the watch streams of one gateway or one fan-out, which is its only subscriber. */
+/**
+ * True if the messages to this subject are about the watch streams of one gateway or one fan-out, which is
+ * its only subscriber.
+ */
 export function isWatchStream(subject: string): boolean {
   const [prefix, , group, kind] = subject.split(".");
   return prefix === "q" && group === "watch" && (kind === "to" || kind === "stream");

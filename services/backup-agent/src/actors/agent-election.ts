@@ -31,10 +31,11 @@ const AGENTS_MAX = 64;
 const ANNOUNCEMENT_BYTES_MAX = 1024;
 
 /**
- * Decides which agent of a cluster is active: the one that started first; of several in the same millisecond, the one with the lowest id.
+ * Decides which agent of a cluster is active: the one that started first; of several in the same millisecond,
+ * the one with the lowest id.
  *
- * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without a quorum. Two agents may be
- * active for a moment, which is harmless: their backups have different names.
+ * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without
+ * a quorum. Two agents may be active for a moment, which is harmless: their backups have different names.
  */
 export class AgentElection {
   readonly #others = new Map<string, { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }>();

@@ -1,7 +1,10 @@
 /**
- * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write that no restorable backup has.
+ * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write
+ * that no restorable backup has.
  *
- * The absence of errors is not enough. It takes a recent view of the cluster with a leader and all acknowledged writes, and a recent listing that shows a complete chain of this cluster's history. Writes carry no time, but an unsaved write came after the last such view whose revision that chain has.
+ * The absence of errors is not enough. It takes a recent view of the cluster with a leader and all
+ * acknowledged writes, and a recent listing that shows a complete chain of this cluster's history. Writes
+ * carry no time, but an unsaved write came after the last such view whose revision that chain has.
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
@@ -22,7 +25,10 @@ export interface BackupEvidenceDependencies {
 
 type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
 
-/** An agent that has seen no leader for so many milliseconds must assume that the cluster takes writes without it. */
+/**
+ * An agent that has seen no leader for so many milliseconds must assume that the cluster takes writes without
+ * it.
+ */
 const LEADER_UNSEEN_MS = 10_000;
 /** Five hours of views, at one a second. Beyond that they are thinned out. */
 const OBSERVATIONS_MAX = 18_000;
@@ -58,7 +64,10 @@ export class BackupEvidence {
     return this.#leaderSeenAt > -Infinity && !this.#matchesHistory;
   }
 
-  /** True if a broken chain means that backups were lost: the history was once restorable, or has backups that aren't. */
+  /**
+   * True if a broken chain means that backups were lost: the history was once restorable, or has backups that
+   * aren't.
+   */
   get hadBackups(): boolean {
     return (
       this.#syncHistory().reached !== undefined ||
@@ -112,7 +121,10 @@ export class BackupEvidence {
     return text === undefined ? undefined : { reason: "chain", text };
   }
 
-  /** True if writes are unsaved that may be of any age, because the date of the last backup says nothing about its state. */
+  /**
+   * True if writes are unsaved that may be of any age, because the date of the last backup says nothing about
+   * its state.
+   */
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
     return (
@@ -134,7 +146,10 @@ export class BackupEvidence {
       : "a backup that the newest state needs is missing from the target, or can't be read";
   }
 
-  /** The backup lag in milliseconds. `undefined` in the first seconds, before a member with a leader has responded. */
+  /**
+   * The backup lag in milliseconds. `undefined` in the first seconds, before a member with a leader has
+   * responded.
+   */
   get lagMs(): number | undefined {
     const { catalog, clock, wall } = this.dependencies;
     const now = clock.now();
@@ -158,7 +173,10 @@ export class BackupEvidence {
     return this.#observations.findLastIndex(({ revision }) => revision <= saved);
   }
 
-  /** Returns the state for the catalog's current history. It starts afresh when the history changes, because revisions of another history say nothing about this one. */
+  /**
+   * Returns the state for the catalog's current history. It starts afresh when the history changes, because
+   * revisions of another history say nothing about this one.
+   */
   #syncHistory(): { reached: BackupPosition | undefined } {
     const id = this.dependencies.catalog.ownHistory?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;

@@ -16,7 +16,10 @@ export interface BackupHealthDependencies {
   readonly failed: (text: string) => void;
 }
 
-/** How long failures must last before they are reported. A request or a segment may fail once, for example when a member restarts. Lasting failures are then reported each minute. */
+/**
+ * How long failures must last before they are reported. A request or a segment may fail once, for example
+ * when a member restarts. Lasting failures are then reported each minute.
+ */
 export const FAILURE_GRACE_MS = 10_000;
 export const FAILURE_REPORT_INTERVAL_MS = 60_000;
 
@@ -34,8 +37,8 @@ export class BackupHealth {
   /** Monotonic time of the last backup, or of the moment at which this agent became active. */
   #lastGoodAt: number;
   /**
-   * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is measured from here. Before
-   * that, the backup may be old only because the cluster has not changed.
+   * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is
+   * measured from here. Before that, the backup may be old only because the cluster has not changed.
    */
   #existingBackupAt = Infinity;
   #isLateReported = false;
@@ -64,7 +67,8 @@ export class BackupHealth {
   }
 
   /**
-   * Records whether a request to the store is stuck, and reports a stall that lasts. Called regularly. A store retries for a minute before it fails, and a share may hang for ever.
+   * Records whether a request to the store is stuck, and reports a stall that lasts. Called regularly. A
+   * store retries for a minute before it fails, and a share may hang for ever.
    *
    * @param reason Why a request is stuck; `undefined` if none is.
    * @returns True if it has reported a failure.

@@ -25,7 +25,10 @@ export interface BackupRetentionDependencies {
 
 const SWEEP_MS = 60 * 60 * 1000;
 
-/** Removes the backups that the retention policy drops, and the data of unfinished ones. A failure costs only space. */
+/**
+ * Removes the backups that the retention policy drops, and the data of unfinished ones. A failure costs only
+ * space.
+ */
 export class BackupRetention {
   #sweptAt = -Infinity;
 
@@ -44,7 +47,8 @@ export class BackupRetention {
   async remove(progress: () => void, trace?: TraceContext): Promise<void> {
     const { catalog, monitor, logger, tracer, metrics } = this.dependencies;
     try {
-      // Another program may have made an incremental backup on one that is about to be removed, or a kept one may be lost.
+      // Another program may have made an incremental backup on one that is about to be removed, or a kept one
+      // may be lost.
       if (this.expired.length > 0) await monitor.list();
       for (const backup of this.expired.toReversed()) {
         const span = tracer.startRequest("backup-agent remove", trace, undefined, { kind: "internal" });
@@ -60,7 +64,10 @@ export class BackupRetention {
     await this.sweep();
   }
 
-  /** Deletes the data of unfinished backups, at most once an hour. Many bucket policies don't allow this, and backups work without it. */
+  /**
+   * Deletes the data of unfinished backups, at most once an hour. Many bucket policies don't allow this, and
+   * backups work without it.
+   */
   async sweep(): Promise<void> {
     const { repository, clock, wall, logger } = this.dependencies;
     if (clock.now() - this.#sweptAt < SWEEP_MS) return;

@@ -31,7 +31,11 @@ import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./str
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /** Set if the agent has backed up another cluster before, from which this one doesn't descend. A member that starts on an empty disk creates such a cluster, and a restore would choose its backup. So it is not backed up while its revision is below that of all backups of the other cluster. */
+  /**
+   * Set if the agent has backed up another cluster before, from which this one doesn't descend. A member that
+   * starts on an empty disk creates such a cluster, and a restore would choose its backup. So it is not
+   * backed up while its revision is below that of all backups of the other cluster.
+   */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -63,12 +67,22 @@ export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
 
 /** Largest number of attempts, each with another member. */
 const ATTEMPTS_MAX = 3;
-/** The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a leader. When the wait for a leader ends, a quorum loss is assumed. During a quorum loss, each backup waits that long. */
+/**
+ * The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a
+ * leader. When the wait for a leader ends, a quorum loss is assumed. During a quorum loss, each backup waits
+ * that long.
+ */
 const WAIT_MS = { member: 60_000, leader: 10_000 };
 const WAIT_STEP_MS = 500;
-/** Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the time that a restore takes. */
+/**
+ * Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the
+ * time that a restore takes.
+ */
 const CHAIN_MAX = 600;
-/** An incremental backup has the member's hash only up to this size of the store, because the member reads all of it for that. */
+/**
+ * An incremental backup has the member's hash only up to this size of the store, because the member reads all
+ * of it for that.
+ */
 const HASHED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The cluster that answers lacks data of the backups, and may have begun by accident. */
@@ -78,9 +92,10 @@ class OtherClusterError extends Error {
 }
 
 /**
- * Makes one backup: reads a member's state and writes it to the store. If a member fails, it starts again with another one. If an
- * incremental backup is not possible, it makes a full one. It waits for a member with all acknowledged writes. If none comes, it stores
- * what is left, because that matters most during a quorum loss.
+ * Makes one backup: reads a member's state and writes it to the store. If a member fails, it starts again
+ * with another one. If an incremental backup is not possible, it makes a full one. It waits for a member with
+ * all acknowledged writes. If none comes, it stores what is left, because that matters most during a quorum
+ * loss.
  */
 export class BackupRun {
   constructor(
@@ -157,7 +172,8 @@ export class BackupRun {
   }
 
   /**
-   * Surveys the cluster until a member has applied all writes that were acknowledged at the beginning, or the time is up.
+   * Surveys the cluster until a member has applied all writes that were acknowledged at the beginning, or the
+   * time is up.
    *
    * @returns `backupsBeforeView` has the backups from before the view.
    */
@@ -170,7 +186,8 @@ export class BackupRun {
     chooseStream: ChooseStream | undefined;
   }> {
     const { catalog, tracker, clock } = this.dependencies;
-    // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
+    // Under load, followers never catch up with the index of the same survey. A member that replays its log
+    // may know earlier voters.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
       const backupsBeforeView = new Set(catalog.backups);
@@ -215,7 +232,11 @@ export class BackupRun {
       );
   }
 
-  /** Returns the newest backup if an incremental one can continue it. @param backupsBeforeView The backups from before `view`. */
+  /**
+   * Returns the newest backup if an incremental one can continue it.
+   *
+   * @param backupsBeforeView The backups from before `view`.
+   */
   async #parentFor(
     view: ClusterView,
     backupsBeforeView: ReadonlySet<BackupRecord>,
@@ -236,7 +257,8 @@ export class BackupRun {
       return this.#makeFullInstead("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#makeFullInstead("the last backup has another encryption key");
-    // Without its digest, a rollback since that backup would go unseen, and the chain would join two histories.
+    // Without its digest, a rollback since that backup would go unseen, and the chain would join two
+    // histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#makeFullInstead("the lineage of the last backup is lost");
     if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
@@ -251,8 +273,8 @@ export class BackupRun {
   }
 
   /**
-   * Finds out which backup the cluster needs after `last`. Users, leases and more change without a new revision, and the applied index
-   * also rises with elections. So the rows themselves are compared.
+   * Finds out which backup the cluster needs after `last`. Users, leases and more change without a new
+   * revision, and the applied index also rises with elections. So the rows themselves are compared.
    *
    * @returns `undefined` if nothing has changed.
    */

@@ -73,16 +73,25 @@ export interface BackupRequest {
 /** Largest number of requests that wait for the running backup. Further ones are refused. */
 const REQUESTS_MAX = 8;
 const WAITING: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
-/** Time for the current run to end when the agent stops, in milliseconds. A store that hangs may not hold up the end. */
+/**
+ * Time for the current run to end when the agent stops, in milliseconds. A store that hangs may not hold up
+ * the end.
+ */
 const STOP_TIMEOUT_MS = 3000;
 /** Time between two notices to clients that wait, in milliseconds. */
 const WAITING_NOTICE_INTERVAL_MS = 30_000;
-/** The shortest time between two repairs of a chain, and between two attempts to make room in a failing target, in milliseconds. */
+/**
+ * The shortest time between two repairs of a chain, and between two attempts to make room in a failing
+ * target, in milliseconds.
+ */
 const EXTRA_RUN_INTERVAL_MS = 60_000;
 
 type RunKind = DueRun | "opening" | "remove";
 
-/** Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes old backups. */
+/**
+ * Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes
+ * old backups.
+ */
 export class BackupScheduler {
   /** Replaces the encryption key before the next run. One run must write and verify with one key. */
   nextKey: BackupKey | undefined;
@@ -140,7 +149,8 @@ export class BackupScheduler {
     }
     const request = this.#requests.shift();
     if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request, true));
-    // A full target accepts no backup, and old backups are normally removed only after a new one. So they are removed here.
+    // A full target accepts no backup, and old backups are normally removed only after a new one. So they are
+    // removed here.
     if (
       health.targetFault !== undefined &&
       this.#tryReserveExtraRun("remove") &&
@@ -162,7 +172,10 @@ export class BackupScheduler {
       notify({ kind: "failed", reason: "another agent took over" });
   }
 
-  /** Called instead of `tick` while it is unknown which agent is active. Another one may make backups meanwhile. */
+  /**
+   * Called instead of `tick` while it is unknown which agent is active. Another one may make backups
+   * meanwhile.
+   */
   tickUndecided(): void {
     this.dependencies.health.reportLateness();
   }
@@ -213,7 +226,10 @@ export class BackupScheduler {
     return undefined;
   }
 
-  /** Returns an extra run if the newest backups can't be restored. An incremental backup becomes a full one if it has nothing to continue. */
+  /**
+   * Returns an extra run if the newest backups can't be restored. An incremental backup becomes a full one if
+   * it has nothing to continue.
+   */
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const fault = catalog.running && evidence.chainFault;
@@ -240,7 +256,9 @@ export class BackupScheduler {
   }
 
   /**
-   * Switches to a new encryption key, if there is one. The store is then listed again, as after a start with this key file. Backups with a former key are not continued, and are removed only if the key file still has that key.
+   * Switches to a new encryption key, if there is one. The store is then listed again, as after a start with
+   * this key file. Backups with a former key are not continued, and are removed only if the key file still
+   * has that key.
    *
    * @returns False while a segment or a merge still uses the old key.
    */
@@ -263,7 +281,10 @@ export class BackupScheduler {
     return true;
   }
 
-  /** Tells waiting clients that their request is still queued. They give up if they hear nothing, and the current run may take hours. */
+  /**
+   * Tells waiting clients that their request is still queued. They give up if they hear nothing, and the
+   * current run may take hours.
+   */
   #notifyWaiting(): void {
     const now = this.dependencies.clock.now();
     if (now - this.#waitingNoticeAt < WAITING_NOTICE_INTERVAL_MS) return;

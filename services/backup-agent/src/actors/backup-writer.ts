@@ -51,7 +51,10 @@ export interface RunControl {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** A segment's own time is a timestamp already, so it leaves out the timestamps within this many milliseconds of it. */
+/**
+ * A segment's own time is a timestamp already, so it leaves out the timestamps within this many milliseconds
+ * of it.
+ */
 const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
@@ -178,7 +181,10 @@ export class BackupWriter {
     return received;
   }
 
-  /** Removes the data of the failed backup. If that fails, a later sweep does it: data without a manifest don't count as a backup. */
+  /**
+   * Removes the data of the failed backup. If that fails, a later sweep does it: data without a manifest
+   * don't count as a backup.
+   */
   async #discard(head: BackupHead): Promise<void> {
     const { repository, logger } = this.dependencies;
     // An unreachable target fails one segment each second, which would flood the log.
@@ -191,7 +197,11 @@ export class BackupWriter {
   }
 }
 
-/** Passes chunks on. @throws {BackupAbortedError} `signal` was aborted. */
+/**
+ * Passes chunks on.
+ *
+ * @throws {BackupAbortedError} `signal` was aborted.
+ */
 export async function* unlessAborted(
   chunks: AsyncIterable<Uint8Array>,
   signal: AbortSignal,

@@ -1,7 +1,10 @@
 /**
- * Continuous backup: stores the changes of each second as a segment of a stream (see `stream.ts` of libs/backup).
+ * Continuous backup: stores the changes of each second as a segment of a stream (see `stream.ts` of
+ * libs/backup).
  *
- * It runs beside the scheduler, because a full backup or a verification takes minutes, and the segments must not wait for those. It keeps no changes in memory: the member's history is its buffer, and after a slow or failed write the next segment is simply larger.
+ * It runs beside the scheduler, because a full backup or a verification takes minutes, and the segments must
+ * not wait for those. It keeps no changes in memory: the member's history is its buffer, and after a slow or
+ * failed write the next segment is simply larger.
  */
 import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
@@ -48,7 +51,10 @@ interface ActiveStreamEnd extends StreamEnd {
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
-/** The backoff between consecutive full backups. A client that often compacts all history breaks each new stream, so the wait doubles each time. */
+/**
+ * The backoff between consecutive full backups. A client that often compacts all history breaks each new
+ * stream, so the wait doubles each time.
+ */
 const FULL_BACKOFF_MS = { min: 1000, max: 60_000 };
 
 const ROLLED_BACK = "the cluster was rolled back";
@@ -64,7 +70,10 @@ export class ContinuousBackup {
   #seenAt = -Infinity;
   #reportFailureAt: number | undefined;
   #lastFull = { at: -Infinity, waitMs: 0 };
-  /** A cache of the chain. It changes only with the list of backups or the stream's end, but is read at each tick. */
+  /**
+   * A cache of the chain. It changes only with the list of backups or the stream's end, but is read at each
+   * tick.
+   */
   #cachedChain:
     { backups: readonly BackupRecord[]; end: StreamEnd; chain: BackupRecord[] | undefined } | undefined;
 
@@ -137,7 +146,10 @@ export class ContinuousBackup {
       : "no full backup leads to the newest changes";
   }
 
-  /** Call this before the cluster is surveyed for a full backup. The function that it returns gives the stream id for that backup. If there is no stream, a new one begins at the backup's state. */
+  /**
+   * Call this before the cluster is surveyed for a full backup. The function that it returns gives the stream
+   * id for that backup. If there is no stream, a new one begins at the backup's state.
+   */
   prepareStreamChoice(): (view: ClusterView, reading: MemberStateReader, branch: Branch) => string {
     // Segments written later would make the survey look like a cluster that has lost writes.
     const before = this.#end;
@@ -165,7 +177,8 @@ export class ContinuousBackup {
   /**
    * Called each second. Stores what has changed, unless the last segment is still being written.
    *
-   * @param onUnchanged Called if the last segment has all that the cluster had at `view`, including its users, roles and quotas.
+   * @param onUnchanged Called if the last segment has all that the cluster had at `view`, including its
+   *   users, roles and quotas.
    */
   step(view: ClusterView, onUnchanged: () => void): void {
     const { catalog, clock, signal } = this.dependencies;
@@ -185,7 +198,8 @@ export class ContinuousBackup {
   }
 
   /**
-   * Records that a segment could not be written, or that no member responded. Only lasting failures are reported.
+   * Records that a segment could not be written, or that no member responded. Only lasting failures are
+   * reported.
    *
    * @param since When the attempt began.
    */
@@ -244,7 +258,10 @@ export class ContinuousBackup {
     return this.dependencies.source.open(view, end, end.appliedIndex);
   }
 
-  /** Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the rows are compared. */
+  /**
+   * Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the
+   * rows are compared.
+   */
   async #hasOtherChanges(view: ClusterView, end: ActiveStreamEnd): Promise<boolean> {
     using reading = await this.#open(view, end);
     if (reading.revision !== end.revision || reading.appliedIndex < end.appliedIndex) return true;
@@ -296,7 +313,10 @@ export class ContinuousBackup {
     logger.debug("stored a piece", { id, revision, bytes: data.bytes });
   }
 
-  /** Returns the number of keys at the stream's end. `undefined` while the stream's first full backup is being written. */
+  /**
+   * Returns the number of keys at the stream's end. `undefined` while the stream's first full backup is being
+   * written.
+   */
   #keyCountAt({ stream, revision, addedKeys }: ActiveStreamEnd): number | undefined {
     const { backups } = this.dependencies.catalog;
     const last = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);

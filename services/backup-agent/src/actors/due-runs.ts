@@ -12,8 +12,8 @@ export interface DueRunsOptions {
 export type DueRun = BackupKind | "verify";
 
 /**
- * Decides which run is next. A run is due at the first time of its schedule after the last run, so one run makes up for all missed
- * ones. After a restart the times of the last runs are read from the backups.
+ * Decides which run is next. A run is due at the first time of its schedule after the last run, so one run
+ * makes up for all missed ones. After a restart the times of the last runs are read from the backups.
  */
 export class DueRuns {
   /** Times of the last runs, in milliseconds since 1970; 0: never. */
@@ -25,7 +25,11 @@ export class DueRuns {
 
   constructor(private readonly options: DueRunsOptions) {}
 
-  /** Sets the times of earlier runs. @param verifiedAt Backups don't record verifications, so callers pass the current time. */
+  /**
+   * Sets the times of earlier runs.
+   *
+   * @param verifiedAt Backups don't record verifications, so callers pass the current time.
+   */
   setLastRunTimes(fullAt: number, backupAt: number, verifiedAt: number): void {
     this.#fullAt = fullAt;
     this.#backupAt = Math.max(backupAt, fullAt);
@@ -77,14 +81,19 @@ export class DueRuns {
     );
   }
 
-  /** Returns the run that is due. A full backup comes first, because it makes an incremental one unnecessary. */
+  /**
+   * Returns the run that is due. A full backup comes first, because it makes an incremental one unnecessary.
+   */
   due(now: number): DueRun | undefined {
     this.#clampTimesTo(now);
     const times = this.next();
     return (["full", "incremental", "verify"] as const).find((run) => (times[run] ?? Infinity) <= now);
   }
 
-  /** Times in the future come from a clock that was ahead and was set back. They would delay all runs until then. */
+  /**
+   * Times in the future come from a clock that was ahead and was set back. They would delay all runs until
+   * then.
+   */
   #clampTimesTo(now: number): void {
     this.#fullAt = Math.min(this.#fullAt, now);
     this.#backupAt = Math.min(this.#backupAt, now);

@@ -1,6 +1,7 @@
 /**
- * Backups hold all data, with the Secrets of Kubernetes, so they go to S3 without a key only if the operator says so. An unencrypted chain
- * that the target already has goes on, because an upgrade must not stop the backups.
+ * Backups hold all data, with the Secrets of Kubernetes, so they go to S3 without a key only if the operator
+ * says so. An unencrypted chain that the target already has goes on, because an upgrade must not stop the
+ * backups.
  */
 import { isRemoteTarget, type BackupCatalog, type BackupKey } from "@quorate/backup";
 
@@ -22,7 +23,8 @@ export function requiresExistingChain({ targetAddress, key, isUnencrypted }: Enc
 }
 
 /**
- * Refuses to write unencrypted backups to S3, unless the operator allows it or they continue an unencrypted chain.
+ * Refuses to write unencrypted backups to S3, unless the operator allows it or they continue an unencrypted
+ * chain.
  *
  * @param catalog Must be loaded.
  * @throws {EncryptionNeededError}

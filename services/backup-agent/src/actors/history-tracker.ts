@@ -1,7 +1,12 @@
 /**
- * Finds out which history the running cluster continues, and begins a new branch if it was rolled back (see `histories.ts` of libs/backup).
+ * Finds out which history the running cluster continues, and begins a new branch if it was rolled back (see
+ * `histories.ts` of libs/backup).
  *
- * A cluster that starts from an old copy of its data has the same identity, and reuses terms, log indexes and revisions. While it is behind its backups, that is obvious. Once it has passed them, two things can reveal it: its members' start lists (see `continuity.ts` there), and its events, because each backup has a hash of the events of its last revision. If neither proves continuity, a new branch begins too. Otherwise retention could remove the abandoned backups.
+ * A cluster that starts from an old copy of its data has the same identity, and reuses terms, log indexes and
+ * revisions. While it is behind its backups, that is obvious. Once it has passed them, two things can reveal
+ * it: its members' start lists (see `continuity.ts` there), and its events, because each backup has a hash of
+ * the events of its last revision. If neither proves continuity, a new branch begins too. Otherwise retention
+ * could remove the abandoned backups.
  */
 import {
   branchesOf,
@@ -35,14 +40,23 @@ type Branches = readonly History<BackupRecord>[];
 
 /** A leader that was cut off lacks writes too, but steps down within this many milliseconds. */
 const LEADER_STEP_DOWN_MS = 10_000;
-/** The maximum number of earlier branches that a branch records. What it shares with older ones is kept until an operator removes it. */
+/**
+ * The maximum number of earlier branches that a branch records. What it shares with older ones is kept until
+ * an operator removes it.
+ */
 const FORKS_MAX = 16;
 
 export class HistoryTracker {
   #tracking: Promise<unknown> = Promise.resolve();
-  /** The last backup that was compared, and the cluster's state at that time. An idle cluster is not read again. */
+  /**
+   * The last backup that was compared, and the cluster's state at that time. An idle cluster is not read
+   * again.
+   */
   #lastComparison = "";
-  /** The last backup that the cluster was proven to continue, with the members' starts at the time of that proof. The members that the backup itself names may have been replaced since. */
+  /**
+   * The last backup that the cluster was proven to continue, with the members' starts at the time of that
+   * proof. The members that the backup itself names may have been replaced since.
+   */
   #proven: (ObservedState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
@@ -85,7 +99,10 @@ export class HistoryTracker {
     return this.#follow(view, await this.#newBranch(branches, view, why));
   }
 
-  /** Surveys the cluster, and returns its branches as they were before the survey. A segment that is written meanwhile would make the cluster seem older than its backups. */
+  /**
+   * Surveys the cluster, and returns its branches as they were before the survey. A segment that is written
+   * meanwhile would make the cluster seem older than its backups.
+   */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
     const { catalog, source, guard, timestamps } = this.dependencies;
     const histories = catalog.historiesOfAllKeys;
@@ -100,7 +117,9 @@ export class HistoryTracker {
     return view;
   }
 
-  /** Whether the cluster's next backups belong to this history. `undefined` if there is no proof either way. */
+  /**
+   * Whether the cluster's next backups belong to this history. `undefined` if there is no proof either way.
+   */
   async #belongsTo(
     history: History<BackupRecord> | undefined,
     view: ClusterView,
@@ -150,7 +169,10 @@ export class HistoryTracker {
     return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks };
   }
 
-  /** Finds the last backup of a branch that the cluster still continues. A binary search works, because a cluster that continues one backup continues all earlier ones. */
+  /**
+   * Finds the last backup of a branch that the cluster still continues. A binary search works, because a
+   * cluster that continues one backup continues all earlier ones.
+   */
   async #lastShared(backups: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
     const compacted = maxOf(view.statuses.map(({ compactRevision }) => compactRevision));
     const candidates = backups.filter((backup) => {

@@ -5,13 +5,19 @@ import type { ClusterView } from "../source/backup-source";
 /** Almost five hours of timestamps, at one a second. */
 const TIMESTAMPS_MAX = 17_280;
 
-/** Records which revision was the newest at different times since the last backup. With these timestamps a cluster can be restored to a time. */
+/**
+ * Records which revision was the newest at different times since the last backup. With these timestamps a
+ * cluster can be restored to a time.
+ */
 export class RevisionTimestamps {
   #timestamps: RevisionTimestamp[] = [];
   /** The view from which the newest timestamp came. */
   #view: ClusterView | undefined;
 
-  /** Drops all timestamps if this view is of another cluster, or of one that was rolled back. Their revisions would then stand for other writes. */
+  /**
+   * Drops all timestamps if this view is of another cluster, or of one that was rolled back. Their revisions
+   * would then stand for other writes.
+   */
   clearIfDiverged(view: ClusterView): void {
     const lastView = this.#view;
     if (lastView === undefined) return;
@@ -26,7 +32,8 @@ export class RevisionTimestamps {
   /**
    * Adds a timestamp. While the revision stays the same, only its first and its last timestamp are kept.
    *
-   * @param time Milliseconds since 1970. It may be earlier than the last one if the clock was set back; the restore handles that.
+   * @param time Milliseconds since 1970. It may be earlier than the last one if the clock was set back; the
+   *   restore handles that.
    */
   add(time: number, view: ClusterView): void {
     this.clearIfDiverged(view);

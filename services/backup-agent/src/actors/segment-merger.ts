@@ -32,7 +32,11 @@ export interface SegmentMergerDependencies {
 /** Merged segments stay for at least this many milliseconds, which is longer than a listing takes. */
 const REMOVAL_DELAY_MS = 30_000;
 
-/** Merges the segments of streams, and removes them a round later. A listing is not a snapshot: if they were removed at once, it could miss both the segments and the merged backup. It only ever removes what another stored backup also has, so it may be killed at any step. */
+/**
+ * Merges the segments of streams, and removes them a round later. A listing is not a snapshot: if they were
+ * removed at once, it could miss both the segments and the merged backup. It only ever removes what another
+ * stored backup also has, so it may be killed at any step.
+ */
 export class SegmentMerger {
   #work: Promise<void> | undefined;
   /** The ids of the backups that were covered at the end of the last round, and its time. */
@@ -45,7 +49,10 @@ export class SegmentMerger {
     return this.#work;
   }
 
-  /** Starts a round if one is due. Call it right after a listing, which shows that the merged backups are still there. */
+  /**
+   * Starts a round if one is due. Call it right after a listing, which shows that the merged backups are
+   * still there.
+   */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
     if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;

@@ -38,7 +38,8 @@ export function hasLostWrites(
   end: Pick<BackupRecord, "revision" | "appliedIndex">,
   view: Pick<ClusterView, "revision" | "appliedIndex" | "statuses">,
 ): boolean {
-  // Lagging members prove nothing. But a leader has every committed entry, and a later entry never has an earlier revision.
+  // Lagging members prove nothing. But a leader has every committed entry, and a later entry never has an
+  // earlier revision.
   const hasLostEntries =
     view.appliedIndex < end.appliedIndex &&
     view.statuses.some(
@@ -48,7 +49,10 @@ export function hasLostWrites(
   return hasLostEntries || hasLostRevisions;
 }
 
-/** The reason for a full backup after a cluster was kept in place of another. A restore ranks clusters by their newest backups, so even an idle cluster must store its new rank. */
+/**
+ * The reason for a full backup after a cluster was kept in place of another. A restore ranks clusters by
+ * their newest backups, so even an idle cluster must store its new rank.
+ */
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
@@ -60,7 +64,9 @@ export function lastRankChangeTime(lineage: Lineage | undefined): number {
   );
 }
 
-/** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
+/**
+ * Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there.
+ */
 export function chainToStreamEnd(
   backups: readonly BackupRecord[],
   end: StreamEnd,
@@ -71,8 +77,8 @@ export function chainToStreamEnd(
 }
 
 /**
- * True if the changes of a chain are larger than its full backup. A new full backup then limits the time and the disk space of a restore,
- * and at most doubles the bytes that are stored.
+ * True if the changes of a chain are larger than its full backup. A new full backup then limits the time and
+ * the disk space of a restore, and at most doubles the bytes that are stored.
  */
 export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
   const bytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {

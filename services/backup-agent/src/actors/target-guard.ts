@@ -1,8 +1,9 @@
 /**
  * Refuses a target that has lost its backups, until they are back or an operator gives `--begin-anew`.
  *
- * The mount point of a share that is not mounted is an empty directory. An agent that started over there would report that all is backed up,
- * on the very disk whose loss the backups are for. So the members remember what each target has had: see `known-targets.ts` of libs/backup.
+ * The mount point of a share that is not mounted is an empty directory. An agent that started over there
+ * would report that all is backed up, on the very disk whose loss the backups are for. So the members
+ * remember what each target has had: see `known-targets.ts` of libs/backup.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -32,7 +33,10 @@ const LOST_BACKUPS_MESSAGE =
 export class TargetGuard {
   /** Says that the target has lost its backups; `undefined` if that is not known. */
   loss: string | undefined;
-  /** The full backups that this process has last seen, after it has compared them with what the members remember. */
+  /**
+   * The full backups that this process has last seen, after it has compared them with what the members
+   * remember.
+   */
   #knownFullIds: readonly string[] | undefined;
   #permits = 0;
 
@@ -69,7 +73,9 @@ export class TargetGuard {
   }
 
   /**
-   * Checks that the target is still there, before a write that no listing precedes. A share may have been unmounted since the last listing, and the write would create the directory again. For a bucket, the request would cost more than it saves.
+   * Checks that the target is still there, before a write that no listing precedes. A share may have been
+   * unmounted since the last listing, and the write would create the directory again. For a bucket, the
+   * request would cost more than it saves.
    *
    * @throws {BlobStoreError}
    */
@@ -88,7 +94,9 @@ export class TargetGuard {
   }
 
   /**
-   * Lets the members remember the target of a standby agent, which has no catalog. A directory is known to be a share only if the agent has seen backups in it. Otherwise it may be local to the machine, and empty when the agent becomes active.
+   * Lets the members remember the target of a standby agent, which has no catalog. A directory is known to be
+   * a share only if the agent has seen backups in it. Otherwise it may be local to the machine, and empty
+   * when the agent becomes active.
    *
    * @returns True if there is nothing more to find out.
    * @throws {BlobStoreError}

@@ -27,16 +27,24 @@ export interface TargetMonitorDependencies {
   readonly signal: AbortSignal;
 }
 
-/** The time between two listings, in milliseconds. The manual states how soon a loss is noticed, which follows from this and `LISTING_STALE_MS`. */
+/**
+ * The time between two listings, in milliseconds. The manual states how soon a loss is noticed, which follows
+ * from this and `LISTING_STALE_MS`.
+ */
 const ROUND_MS = 60_000;
 const LISTING_STALE_MS = 2 * ROUND_MS;
 /** The time between rounds while the listing fails, or the cluster doesn't fit its backups. */
 const URGENT_ROUND_MS = 5000;
-/** The interval for a standby agent that has seen backups. It checks again only for the sake of new members. */
+/**
+ * The interval for a standby agent that has seen backups. It checks again only for the sake of new members.
+ */
 const STANDBY_ROUND_MS = 60 * ROUND_MS;
 const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
 
-/** Lists the target each minute, and compares it with the cluster. Other programs, operators and accidents may change either. */
+/**
+ * Lists the target each minute, and compares it with the cluster. Other programs, operators and accidents may
+ * change either.
+ */
 export class TargetMonitor {
   #work: Promise<void> | undefined;
   #roundAt = -Infinity;
@@ -79,7 +87,11 @@ export class TargetMonitor {
     return all.filter((history) => history !== own && !history.isReplaced);
   }
 
-  /** Returns true once for each foreign cluster that began after this cluster's last backup. An idle cluster must then make another backup. Otherwise it looks dead, and a restore would mistake the foreign cluster for its successor. */
+  /**
+   * Returns true once for each foreign cluster that began after this cluster's last backup. An idle cluster
+   * must then make another backup. Otherwise it looks dead, and a restore would mistake the foreign cluster
+   * for its successor.
+   */
   takeNewerForeignCluster(): boolean {
     const { ownHistory: own } = this.dependencies.catalog;
     const later = this.foreign.filter(
@@ -96,7 +108,10 @@ export class TargetMonitor {
     this.#work = this.#round().finally(() => (this.#work = undefined));
   }
 
-  /** Called while another agent is responsible for the backups. What this one knows goes stale, so it is dropped. */
+  /**
+   * Called while another agent is responsible for the backups. What this one knows goes stale, so it is
+   * dropped.
+   */
   standBy(): void {
     const { catalog, clock } = this.dependencies;
     this.#listedAt = this.#failure = undefined;
@@ -112,7 +127,11 @@ export class TargetMonitor {
     this.#standbyRoundAt = clock.now() + (isDone ? STANDBY_ROUND_MS : URGENT_ROUND_MS);
   }
 
-  /** Lists the target, and finds the cluster's history if a member answers. @throws {BlobStoreError} */
+  /**
+   * Lists the target, and finds the cluster's history if a member answers.
+   *
+   * @throws {BlobStoreError}
+   */
   async listAndTrack(): Promise<void> {
     const { tracker, clock, logger } = this.dependencies;
     this.#roundAt = clock.now();

@@ -1,8 +1,9 @@
 /**
  * Proves that the backups restore to what the cluster had.
  *
- * A member needs minutes to hash a large store, so only full backups and those of small stores carry its hash. The other changes are
- * checked here: the newest chain against a hash that a member computes now, and each earlier chain against the full backup that follows it.
+ * A member needs minutes to hash a large store, so only full backups and those of small stores carry its
+ * hash. The other changes are checked here: the newest chain against a hash that a member computes now, and
+ * each earlier chain against the full backup that follows it.
  */
 import {
   BackupCorruptError,
@@ -54,7 +55,9 @@ type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "ind
 
 /** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
 const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
-/** These errors say that the backups are wrong, and not that the store or the scratch directory has failed. */
+/**
+ * These errors say that the backups are wrong, and not that the store or the scratch directory has failed.
+ */
 export const CORRUPTION_CODES = [
   "backup-damaged",
   "hash-mismatch",
@@ -66,7 +69,10 @@ export const CORRUPTION_CODES = [
 export class Verification {
   /** Chains that ended before this time are not checked, in milliseconds since 1970. */
   #since: number | undefined;
-  /** The full backups whose preceding chain was checked. A corrupt one is reported once, since no later run can mend it. */
+  /**
+   * The full backups whose preceding chain was checked. A corrupt one is reported once, since no later run
+   * can mend it.
+   */
   readonly #checked = new Set<string>();
 
   /** @param scratchDirectory Holds the temporary state. */
@@ -75,7 +81,10 @@ export class Verification {
     private readonly dependencies: VerificationDependencies,
   ) {}
 
-  /** @param newest `undefined` if there is no backup. @throws Why a chain can't be restored, or differs. */
+  /**
+   * @param newest `undefined` if there is no backup.
+   * @throws Why a chain can't be restored, or differs.
+   */
   async run(newest: BackupRecord | undefined, progress: () => void): Promise<VerificationResult> {
     if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
     const { catalog } = this.dependencies;
@@ -89,7 +98,10 @@ export class Verification {
     return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
   }
 
-  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as corrupt. */
+  /**
+   * Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first
+   * and its last one count as corrupt.
+   */
   #markChainUnusable(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) {
@@ -181,7 +193,8 @@ export class Verification {
       );
     if (last?.clusterId !== full.clusterId || last.kind === "full" || last.hashKv !== undefined) return false;
     if (!links.has(last.id)) return false;
-    // The full backup has the history back to its compact revision, so it can tell the hash of an earlier state.
+    // The full backup has the history back to its compact revision, so it can tell the hash of an earlier
+    // state.
     const hash =
       compactRevision <= last.revision && last.revision <= revision
         ? await this.#restore({ chain: [full], revision: last.revision, index }, undefined, progress)

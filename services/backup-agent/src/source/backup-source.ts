@@ -19,7 +19,10 @@ export interface ClusterView {
   readonly effectHash: number;
   /** Whether a member that responded knows a leader. */
   readonly hasLeader: boolean;
-  /** See `AcknowledgedIndex`. `undefined`: the members that answer may be cut off from others that take writes. */
+  /**
+   * See `AcknowledgedIndex`. `undefined`: the members that answer may be cut off from others that take
+   * writes.
+   */
   readonly acknowledgedIndex: number | undefined;
   /** `appliedIndex` is proven to hold every write that was acknowledged before the survey. */
   readonly isCurrent: boolean;
@@ -57,8 +60,8 @@ export interface MemberHash {
 }
 
 /**
- * The state can't be read. "none": no member can be read from. "busy": those that are up to date serve other backups. "lost": the member
- * stopped sending.
+ * The state can't be read. "none": no member can be read from. "busy": those that are up to date serve other
+ * backups. "lost": the member stopped sending.
  */
 export class SourceError extends Error {
   override readonly name: string = "SourceError";

@@ -14,7 +14,10 @@ import {
   withSourceErrors,
 } from "./backup-source";
 
-/** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
+/**
+ * Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long
+ * before.
+ */
 const HASH_TIMEOUT_MS = 6 * 60 * 60 * 1000;
 /** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
@@ -27,7 +30,10 @@ export class MemberSource {
   readonly #states: StateSource;
   readonly #acknowledged = new AcknowledgedIndex();
 
-  /** @param bytesPerSecondMax The user's rate limit, which always applies. Without it, the default applies unless a read requests another rate. */
+  /**
+   * @param bytesPerSecondMax The user's rate limit, which always applies. Without it, the default applies
+   *   unless a read requests another rate.
+   */
   constructor(
     private readonly bytesPerSecondMax: number | undefined,
     private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
@@ -38,7 +44,11 @@ export class MemberSource {
     );
   }
 
-  /** Asks the members for their status. @throws {SourceError} No member answered. */
+  /**
+   * Asks the members for their status.
+   *
+   * @throws {SourceError} No member answered.
+   */
   async survey(): Promise<ClusterView> {
     const statuses = await withSourceErrors(this.#states.survey());
     // A corrupt member may be ahead, but no backup is made of it.
@@ -114,7 +124,8 @@ export class MemberSource {
     sinceIndex?: number,
     bytesPerSecond?: number,
   ): Promise<MemberStateReader> {
-    // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
+    // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for
+    // everything.
     const filter = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await withSourceErrors(
@@ -129,7 +140,11 @@ export class MemberSource {
     );
   }
 
-  /** Whether the cluster has the events with which a backup ends; `undefined` if that can't be told. @throws {SourceError} */
+  /**
+   * Whether the cluster has the events with which a backup ends; `undefined` if that can't be told.
+   *
+   * @throws {SourceError}
+   */
   async continues(view: ClusterView, end: PreviousBackupEnd): Promise<boolean | undefined> {
     const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > end.revision);
     if (end.endDigest === undefined || view.revision < end.revision || isCompacted) return undefined;
@@ -151,7 +166,11 @@ export class MemberSource {
     return Promise.race([hash, late]);
   }
 
-  /** Returns any member's hash at `revision`; `undefined` if none has that revision. @throws {SourceError} No member answered. */
+  /**
+   * Returns any member's hash at `revision`; `undefined` if none has that revision.
+   *
+   * @throws {SourceError} No member answered.
+   */
   async hashAt(clusterId: bigint, revision: number): Promise<MemberHash | undefined> {
     const { statuses } = await this.survey();
     const [member] = readableMembers(

@@ -57,7 +57,10 @@ export class MemberStateReader implements Disposable {
     this.#overlapDigest = hasOverlap ? new RevisionDigest(continued.revision) : undefined;
   }
 
-  /** @param source Is disposed of together with the reading. @throws {SourceError} The member sent no state. */
+  /**
+   * @param source Is disposed of together with the reading.
+   * @throws {SourceError} The member sent no state.
+   */
   static async begin(
     source: StateChunks,
     member: NodeStatus,
@@ -97,7 +100,8 @@ export class MemberStateReader implements Disposable {
   }
 
   /**
-   * Whether the member has the same events at the previous backup's last revision. Call it instead of `chunks`: it reads only as far as the comparison needs.
+   * Whether the member has the same events at the previous backup's last revision. Call it instead of
+   * `chunks`: it reads only as far as the comparison needs.
    *
    * @returns `undefined` if the member can't tell.
    */

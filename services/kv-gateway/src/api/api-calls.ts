@@ -29,7 +29,10 @@ export interface ApiCallsDependencies {
   readonly listener?: CallListener;
 }
 
-/** etcd adds this envelope before it compares the size of a request. It is counted here too, so both refuse the same requests. */
+/**
+ * etcd adds this envelope before it compares the size of a request. It is counted here too, so both refuse
+ * the same requests.
+ */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
 
 const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
@@ -42,9 +45,11 @@ export class ApiCalls {
   ) {}
 
   /**
-   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` fails the call as `malformed`.
+   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` fails the
+   * call as `malformed`.
    *
-   * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to abandon.
+   * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to
+   *   abandon.
    */
   runChecked(
     context: CallContext,
@@ -115,7 +120,10 @@ export class ApiCalls {
     return call;
   }
 
-  /** Creates a traced call. It gets a span of its own if it is only one step of its request, such as a transaction of a lock. */
+  /**
+   * Creates a traced call. It gets a span of its own if it is only one step of its request, such as a
+   * transaction of a lock.
+   */
   #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, request: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
     const name = SPAN_NAMES[fields.kind];

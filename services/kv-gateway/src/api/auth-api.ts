@@ -35,7 +35,10 @@ const ROOT_PERMISSION: KeyPermission = {
   rangeEnd: Uint8Array.of(0),
 };
 
-/** The changes that can invalidate a caller's login. `Status` learns of them from its own member, so their response waits until the members have applied them. */
+/**
+ * The changes that can invalidate a caller's login. `Status` learns of them from its own member, so their
+ * response waits until the members have applied them.
+ */
 const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
@@ -153,7 +156,8 @@ export class AuthApi {
       const client = hostOf(context);
       const deadline = clock.now() + context.timeoutMs;
       let isAbandoned = false;
-      // Concurrent logins would all pass a single rate-limit check at their arrival. So the check is repeated before and after the password comparison.
+      // Concurrent logins would all pass a single rate-limit check at their arrival. So the check is repeated
+      // before and after the password comparison.
       const rejectIfRateLimited = (): boolean => {
         const waitMs = attempts.waitMs(name, client);
         if (waitMs === 0) return false;
@@ -256,7 +260,10 @@ export class AuthApi {
       });
   }
 
-  /** Issues a token. A restored cluster has no token key, because its members must have equal states. Its first login sets one through the log. */
+  /**
+   * Issues a token. A restored cluster has no token key, because its members must have equal states. Its
+   * first login sets one through the log.
+   */
   #issueToken(
     { access, header }: AuthSnapshot,
     user: User,
@@ -265,7 +272,8 @@ export class AuthApi {
   ): void {
     const { view, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways restart.
+      // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways
+      // restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
       const issued = tokens.issue(access.state, user, { isSession });
       if (typeof issued === "string") return fail(done, issued);
@@ -303,7 +311,10 @@ export class AuthApi {
     });
   }
 
-  /** Passes the hash of a request's password to `next`. As in etcd, `hashedPassword` only counts without a `password`. */
+  /**
+   * Passes the hash of a request's password to `next`. As in etcd, `hashedPassword` only counts without a
+   * `password`.
+   */
   #resolvePasswordHash(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
@@ -331,7 +342,10 @@ export class AuthApi {
   }
 }
 
-/** Returns the client's address without its port. NATS clients count as one, because they could take another inbox for each attempt. */
+/**
+ * Returns the client's address without its port. NATS clients count as one, because they could take another
+ * inbox for each attempt.
+ */
 function hostOf({ client }: CallContext): string {
   return client === undefined || client.protocol === "nats" ? "nats" : client.address.replace(/:\d+$/, "");
 }

@@ -6,14 +6,18 @@ const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 const { ServingStatus } = HealthCheckResponse;
 
 /**
- * `grpc.health.v1.Health`. As in etcd, only the empty service name is known. It stands for this process and not for the cluster: a
- * load balancer that drops all gateways while there is no leader would also cut off stale reads.
+ * `grpc.health.v1.Health`. As in etcd, only the empty service name is known. It stands for this process and
+ * not for the cluster: a load balancer that drops all gateways while there is no leader would also cut off
+ * stale reads.
  */
 export class HealthService {
   readonly #watchers = new Set<StreamSink>();
   #serving = true;
 
-  /** Tells watchers that this process stops serving, and ends their streams. Open streams would delay the server's end. */
+  /**
+   * Tells watchers that this process stops serving, and ends their streams. Open streams would delay the
+   * server's end.
+   */
   stop(): void {
     this.#serving = false;
     for (const watcher of this.#watchers) {

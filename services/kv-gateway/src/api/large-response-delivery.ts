@@ -15,12 +15,18 @@ const NO_MEMORY_MESSAGE =
   "Use gRPC for such requests, or raise --memory-limit";
 
 /**
- * Schedules the responses that come in parts, so that they share memory fairly. A member reads a response only when its parts are fetched, so a waiting response costs little. It waits as long as needed, because it may belong to a write that has taken effect.
+ * Schedules the responses that come in parts, so that they share memory fairly. A member reads a response
+ * only when its parts are fetched, so a waiting response costs little. It waits as long as needed, because it
+ * may belong to a write that has taken effect.
  *
- * Clients that read lists slowly may hold all of `budget`. So streamed parts have memory of their own, and so have the responses to writes.
+ * Clients that read lists slowly may hold all of `budget`. So streamed parts have memory of their own, and so
+ * have the responses to writes.
  */
 export class LargeResponseDelivery {
-  /** The budget for fetching first parts. Only the first part shows how much memory the complete response needs. If first parts shared a budget with complete responses, they could fill it and wait for ever. */
+  /**
+   * The budget for fetching first parts. Only the first part shows how much memory the complete response
+   * needs. If first parts shared a budget with complete responses, they could fill it and wait for ever.
+   */
   readonly #firstParts = new ResponseBudget({ bytesMax: CONCURRENT_JOINS_MAX * PREFETCH_BYTES });
   readonly #streamedReads: StreamingSlots;
   readonly #streamedWrites: StreamingSlots;
@@ -44,7 +50,8 @@ export class LargeResponseDelivery {
   }
 
   /**
-   * Delivers a response that comes in parts: streams them if the caller accepts parts, measures them for a batch, and joins them otherwise.
+   * Delivers a response that comes in parts: streams them if the caller accepts parts, measures them for a
+   * batch, and joins them otherwise.
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
@@ -150,7 +157,8 @@ export function joinParts(
 ): void {
   if (first.kind === "lost") return done(first.failure);
   const joined = new Uint8Array(header.length + first.totalBytes);
-  // The next response gets this share of the budget as soon as this one is sent. The garbage collector may come much later.
+  // The next response gets this share of the budget as soon as this one is sent. The garbage collector may
+  // come much later.
   recycleOnRelease(joined, (memory) => void memory.transfer(0));
   joined.set(header);
   let { length } = header;

@@ -72,7 +72,10 @@ export class QuotaApi {
     });
   }
 
-  /** Responds once the quota's keys are counted, or at the deadline. A large prefix is counted in steps, and its quota is fully enforced only afterwards. */
+  /**
+   * Responds once the quota's keys are counted, or at the deadline. A large prefix is counted in steps, and
+   * its quota is fully enforced only afterwards.
+   */
   #respondWhenCounted(
     response: quorate.api.v1.QuotaSetResponse.$Properties,
     deadline: number,

@@ -1,11 +1,20 @@
 /**
  * Limits the memory that a gateway uses for large responses.
  *
- * A large response is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one response at a time avoids that, but makes every response wait for the largest.
+ * A large response is joined from slices, and its size is known only when it is complete. So its memory can't
+ * be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget
+ * of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one
+ * response at a time avoids that, but makes every response wait for the largest.
  *
- * So one incomplete response is the *first*. It may grow to the whole budget, and therefore always completes. The incomplete responses *behind* it share a part of the budget, by default a quarter, and then wait. If the first response needs their memory as well, the youngest one that waits is *preempted*: it loses its memory, and must be read again. In the example, the second response stops at 25 MiB, and is preempted when the first grows beyond 75 MiB. The small share limits how much work is lost like this.
+ * So one incomplete response is the *first*. It may grow to the whole budget, and therefore always completes.
+ * The incomplete responses *behind* it share a part of the budget, by default a quarter, and then wait. If
+ * the first response needs their memory as well, the youngest one that waits is *preempted*: it loses its
+ * memory, and must be read again. In the example, the second response stops at 25 MiB, and is preempted when
+ * the first grows beyond 75 MiB. The small share limits how much work is lost like this.
  *
- * A complete response holds its memory until it is sent. It is never preempted, and neither is any other while such memory will still be freed. *Small* responses have a small allowance on top of the budget, so that they don't wait for *large* ones. Waiting responses are queued fairly by client and bytes.
+ * A complete response holds its memory until it is sent. It is never preempted, and neither is any other
+ * while such memory will still be freed. *Small* responses have a small allowance on top of the budget, so
+ * that they don't wait for *large* ones. Waiting responses are queued fairly by client and bytes.
  */
 import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
@@ -17,17 +26,25 @@ import type { ResponseCallback } from "../call/api-method";
 /** Why a response gets no memory: it exceeds the budget, or it was preempted by an earlier response. */
 export type ResponseRefusal = "answer-too-large" | "gave-way";
 
-/** Responses up to this size aren't counted against the budget. Larger ones count until the client has them. */
+/**
+ * Responses up to this size aren't counted against the budget. Larger ones count until the client has them.
+ */
 const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
 /** The size up to which responses aren't counted while the process is under memory pressure. */
 const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 
-/** A response is small up to the fraction `each` of the budget. All small responses together may use the fraction `all`, on top of the budget. */
+/**
+ * A response is small up to the fraction `each` of the budget. All small responses together may use the
+ * fraction `all`, on top of the budget.
+ */
 const SMALL_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
 export interface ResponseBudgetOptions {
   readonly bytesMax: number;
-  /** The fraction of the budget for the incomplete responses behind the first one. They may be preempted, so a small fraction loses less work. Default: a quarter. */
+  /**
+   * The fraction of the budget for the incomplete responses behind the first one. They may be preempted, so a
+   * small fraction loses less work. Default: a quarter.
+   */
   readonly behindFraction?: number;
 }
 
@@ -48,7 +65,9 @@ interface MemoryRequest {
   readonly onSettled: (refusal: ResponseRefusal | undefined) => void;
 }
 
-/** Allocates the memory for large responses. Each response requests it through a {@link MemoryReservation}. */
+/**
+ * Allocates the memory for large responses. Each response requests it through a {@link MemoryReservation}.
+ */
 export class ResponseBudget {
   readonly #queue = new FairQueue<Holder>();
   #first: Holder | undefined;
@@ -107,7 +126,10 @@ export class ResponseBudget {
     return this.#byConnection.get(connectionKey(flow)) ?? 0;
   }
 
-  /** Counts the grants of memory to large responses. It stands still while slow readers hold all of the memory. */
+  /**
+   * Counts the grants of memory to large responses. It stands still while slow readers hold all of the
+   * memory.
+   */
   get grants(): number {
     return this.#grants;
   }
@@ -150,7 +172,10 @@ export class ResponseBudget {
     this.#serve();
   }
 
-  /** Grants memory to waiting responses. Their callbacks may request more and so call this again. The loop that already runs then serves them. */
+  /**
+   * Grants memory to waiting responses. Their callbacks may request more and so call this again. The loop
+   * that already runs then serves them.
+   */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;
@@ -161,7 +186,9 @@ export class ResponseBudget {
     }
   }
 
-  /** Serves one waiting response. Returns false if nothing can be done until a response grows or is released. */
+  /**
+   * Serves one waiting response. Returns false if nothing can be done until a response grows or is released.
+   */
   #serveNext(): boolean {
     const first = this.#first;
     if (first?.pendingRequest !== undefined) {
@@ -199,7 +226,10 @@ export class ResponseBudget {
     onSettled(undefined);
   }
 
-  /** Preempts the youngest waiting response behind the first one, unless complete responses will free some memory. */
+  /**
+   * Preempts the youngest waiting response behind the first one, unless complete responses will free some
+   * memory.
+   */
   #preemptYoungest(firstBytes: number): boolean {
     if (this.#largeBytes > firstBytes + this.#behindBytes) return false;
     const youngest = [...this.#behind].findLast(({ pendingRequest: waiting }) => waiting !== undefined);
@@ -216,7 +246,11 @@ export class ResponseBudget {
     return ownBytes + bytes <= eachMax && this.#smallBytes + bytes <= bytesMax * SMALL_FRACTION.all;
   }
 
-  /** Whether the first response may take `bytes` more. A response that exceeds the budget fits only if no other large response holds memory. Under memory pressure, a new response also waits until most complete responses are sent. */
+  /**
+   * Whether the first response may take `bytes` more. A response that exceeds the budget fits only if no
+   * other large response holds memory. Under memory pressure, a new response also waits until most complete
+   * responses are sent.
+   */
   #fitsFirst(ownBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
     if (this.#largeBytes === 0) return true;
@@ -279,15 +313,16 @@ export interface MemoryReservation {
   /**
    * Requests memory for more bytes of the response.
    *
-   * @param onSettled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason.
+   * @param onSettled Called once, possibly at once: with `undefined` when there is memory, otherwise with the
+   *   reason.
    * @param isLast The response is complete with these bytes.
    */
   grow(bytes: number, onSettled: (refusal: ResponseRefusal | undefined) => void, isLast?: boolean): void;
   /** Waits for memory before the response is read. `grow` uses it up first. */
   reserve(bytes: number, onSettled: () => void): void;
   /**
-   * Takes the memory for a whole response at once, instead of `grow`. It is never refused: if the response exceeds the budget, it
-   * waits until no other response holds memory.
+   * Takes the memory for a whole response at once, instead of `grow`. It is never refused: if the response
+   * exceeds the budget, it waits until no other response holds memory.
    */
   takeAll(bytes: number, onSettled: () => void): void;
   /** Frees the memory and ends a wait. Idempotent. */

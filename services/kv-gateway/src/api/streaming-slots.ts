@@ -1,10 +1,16 @@
 import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, connectionKey, type MemoryReservation } from "./response-budget";
 
-/** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
+/**
+ * The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the
+ * member.
+ */
 export const PREFETCH_BYTES = 4 * 1024 * 1024;
 
-/** Limits how many responses are streamed in parts at once. One connection gets at most half of the slots, because it may read slowly. */
+/**
+ * Limits how many responses are streamed in parts at once. One connection gets at most half of the slots,
+ * because it may read slowly.
+ */
 export class StreamingSlots {
   readonly #all: ResponseBudget;
   readonly #byConnection = new Map<string, ResponseBudget>();

@@ -21,11 +21,21 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** The largest response that the caller can receive, in bytes. Default {@link RESPONSE_BYTES_MAX}. */
   readonly responseBytesMax?: number | undefined;
-  /** True: a serializable read may be older than a response that this gateway has already sent. No client may see its header. */
+  /**
+   * True: a serializable read may be older than a response that this gateway has already sent. No client may
+   * see its header.
+   */
   readonly mayLag?: true;
-  /** True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
+  /**
+   * True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined
+   * first.
+   */
   readonly takesParts?: boolean;
-  /** Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see `BatchResponseCollector`. `isFull` means that batches hold so much memory that smaller responses should stay at their members too. */
+  /**
+   * Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see
+   * `BatchResponseCollector`. `isFull` means that batches hold so much memory that smaller responses should
+   * stay at their members too.
+   */
   readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
@@ -35,14 +45,20 @@ export interface CallContext {
   readonly trace?: CallTrace;
   /** The caller's authentication token. */
   readonly token?: string | undefined;
-  /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC with `--client-cert-auth`, as in etcd. */
+  /**
+   * The common name in the caller's certificate: the user who calls without a token. Only over gRPC with
+   * `--client-cert-auth`, as in etcd.
+   */
   readonly certifiedName?: string | undefined;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
   /** The ranges that the caller may watch. Set for watches, whose permissions no member checks. */
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
-  /** Set for a message of writes from the client library. With it, the leader fences the writes that the client has given up. */
+  /**
+   * Set for a message of writes from the client library. With it, the leader fences the writes that the
+   * client has given up.
+   */
   readonly stamp?: WriteSequence | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
@@ -77,7 +93,10 @@ export interface CallObserver {
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knowsAuthVersion(version: number | undefined): boolean;
-  /** Waits until the gateway knows this version of the users and roles, or the current one. Returns a function that cancels the wait. */
+  /**
+   * Waits until the gateway knows this version of the users and roles, or the current one. Returns a function
+   * that cancels the wait.
+   */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
   user(): string | undefined;
@@ -115,8 +134,8 @@ export function fail(done: ResponseCallback, code: FailureCode, detail?: string)
 }
 
 /**
- * Refuses the requests that are too large for gRPC. etcd's JSON gateway calls its own gRPC server, so it has the same limit. Here the
- * limit also keeps requests to members below the broker's largest message.
+ * Refuses the requests that are too large for gRPC. etcd's JSON gateway calls its own gRPC server, so it has
+ * the same limit. Here the limit also keeps requests to members below the broker's largest message.
  */
 export function withSizeLimit(method: ApiMethod, messageBytesMax: number): ApiMethod {
   return (request, context, done) => {

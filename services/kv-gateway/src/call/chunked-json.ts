@@ -1,9 +1,15 @@
 import { jsonChunks, type JsonOutputOptions } from "@quorate/protocol";
 
-/** How many chunks are produced in one turn of the event loop when all are joined. They take a few milliseconds. */
+/**
+ * How many chunks are produced in one turn of the event loop when all are joined. They take a few
+ * milliseconds.
+ */
 const CHUNKS_PER_TURN = 32;
 
-/** Produces the JSON of a large response chunk by chunk. Converting it at once would block the thread, or exceed the maximum length of a string. */
+/**
+ * Produces the JSON of a large response chunk by chunk. Converting it at once would block the thread, or
+ * exceed the maximum length of a string.
+ */
 export class ChunkedJson {
   readonly #chunks: Iterator<Uint8Array, void>;
 
@@ -42,7 +48,8 @@ export class ChunkedJson {
   /**
    * Joins all chunks.
    *
-   * @param done Gets the complete text, in a later turn of the event loop; `undefined`: the response can't be decoded.
+   * @param done Gets the complete text, in a later turn of the event loop; `undefined`: the response can't be
+   *   decoded.
    */
   join(done: (text: Uint8Array | undefined) => void): void {
     const chunks: Uint8Array[] = [];

@@ -11,7 +11,10 @@ import type { CallOutcome } from "./routed-call";
 import { ChunkedJson } from "./chunked-json";
 import { definiteFailure, type RequestFailure } from "./request-failure";
 
-/** The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
+/**
+ * The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a
+ * few milliseconds.
+ */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
 /** The full names of a method's messages. */
@@ -24,7 +27,10 @@ export interface JsonMessages {
   readonly acceptsChunks?: boolean;
 }
 
-/** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. The context of a call must not have `takesParts`. */
+/**
+ * Wraps `method` so that it takes and gives JSON text, by etcd's mapping. The context of a call must not have
+ * `takesParts`.
+ */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (text, context, done) => {
     let request: Uint8Array;

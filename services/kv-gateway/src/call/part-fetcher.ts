@@ -29,12 +29,19 @@ const RETRY_MS = 200;
 /** The longest wait for a part. Encoding the first one can take seconds. */
 const GIVE_UP_MS = 30_000;
 /**
- * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the response.
+ * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has
+ * lost the response.
  */
 const DISCONNECTED_TIMEOUT_MS = 3000;
-/** The interval of keep-alive requests. A member drops a response that gets no requests for a minute, and a slow client may need longer for a few parts. */
+/**
+ * The interval of keep-alive requests. A member drops a response that gets no requests for a minute, and a
+ * slow client may need longer for a few parts.
+ */
 const KEEP_ALIVE_MS = 20_000;
-/** The delay of the first keep-alive. A member retains the history for a response only if it learns within 3 s that the response is awaited. */
+/**
+ * The delay of the first keep-alive. A member retains the history for a response only if it learns within 3 s
+ * that the response is awaited.
+ */
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
@@ -52,11 +59,17 @@ export class PartFetcher {
   /** The next part to return. */
   #nextReturned = 0;
   #done: ((part: NextPart) => void) | undefined;
-  /** The time of the last part, or of a later `next` call. Before the first part: the time at which the header came. */
+  /**
+   * The time of the last part, or of a later `next` call. Before the first part: the time at which the header
+   * came.
+   */
   #waitingSince: number;
   #keepAliveTimer: Timer;
   #closed = false;
-  /** Set when a prefetched part turns out to be lost, which may happen while the caller is busy with an earlier one. */
+  /**
+   * Set when a prefetched part turns out to be lost, which may happen while the caller is busy with an
+   * earlier one.
+   */
   #isLost = false;
 
   constructor(
@@ -93,7 +106,8 @@ export class PartFetcher {
    */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
-    // The wait for the first part counts from the header on. So hundreds of queued responses of a member that has exited fail quickly.
+    // The wait for the first part counts from the header on. So hundreds of queued responses of a member that
+    // has exited fail quickly.
     if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#failAsLost();
     this.#prefetch();

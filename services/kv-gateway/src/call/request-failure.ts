@@ -17,8 +17,8 @@ export interface RequestFailure {
   /** A text for people. Clients see it only if the code has no text of its own. */
   readonly detail?: string;
   /**
-   * True for an error of the store that a lock or an election passes on. In etcd these services are clients of their own server,
-   * which drop the error's code.
+   * True for an error of the store that a lock or an election passes on. In etcd these services are clients
+   * of their own server, which drop the error's code.
    */
   readonly indirect?: true;
   /** The span of a sampled request, for the log. */
@@ -81,7 +81,10 @@ export function toFailureIdentity({ code, quota, epoch }: RequestFailure): {
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }
 
-/** Returns a text for readers who have not logged in. It is never the detail, which may repeat a part of the request. */
+/**
+ * Returns a text for readers who have not logged in. It is never the detail, which may repeat a part of the
+ * request.
+ */
 export function publicTextOf({ code }: RequestFailure): string {
   return FAILURES[code][1] ?? code;
 }
@@ -98,7 +101,10 @@ export function goErrorText({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${AUTH_FAILURE_CODES.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }
 
-/** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
+/**
+ * Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls
+ * that INTERNAL.
+ */
 export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
   const status = toClientStatus(failure);
   if (failure.code !== "malformed") return status;
@@ -113,7 +119,10 @@ export type FailureListener = (
   traceparent?: string,
 ) => void;
 
-/** Redacts what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may read it, not whoever reads logs. */
+/**
+ * Redacts what an error text quotes, which may be a part of the request: a value, or even a password. Only
+ * the client that has sent it may read it, not whoever reads logs.
+ */
 export function redactQuoted(text: string): string {
   return text.replace(/".*"/s, '"…"');
 }

@@ -28,18 +28,24 @@ export type CallOutcome =
       /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
       readonly next?: Uint8Array | undefined;
       /**
-       * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
-       * close it.
+       * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read
+       * it to the end or close it.
        */
       readonly parts?: PartFetcher | undefined;
       /**
-       * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
-       * close it.
+       * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it
+       * to the end or close it.
        */
       readonly json?: ChunkedJson;
-      /** Set together with `memoryHandle` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
+      /**
+       * Set together with `memoryHandle` for a large response to a batch, or to a range whose caller takes
+       * parts: the data after `bytes`.
+       */
       readonly chunks?: JoinedBytes;
-      /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
+      /**
+       * Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must
+       * close it.
+       */
       readonly stream?: AnswerStream;
       /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
       readonly memoryHandle?: ResponseMemoryHandle | undefined;
@@ -57,7 +63,10 @@ export interface ResponseMemoryHandle {
 /** The handle of a response that owns its memory, and counts against no budget. */
 const UNBUDGETED: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
 
-/** True if the response counts against a budget. Only then can it wait for its client without a limit of its own. */
+/**
+ * True if the response counts against a budget. Only then can it wait for its client without a limit of its
+ * own.
+ */
 export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
   return handle !== undefined && handle !== UNBUDGETED;
 }
@@ -69,7 +78,10 @@ export interface CallListener {
    * @param outcome `undefined` if the caller has disconnected.
    */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
-  /** Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are borrowed. */
+  /**
+   * Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are
+   * borrowed.
+   */
   valuesRewritten?(call: RoutedCall, values: readonly RewrittenValue[]): void;
 }
 
@@ -101,7 +113,9 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
-  /** Lets the leader fence the writes that the client has given up. All calls of a message share this object. */
+  /**
+   * Lets the leader fence the writes that the client has given up. All calls of a message share this object.
+   */
   readonly stamp?: WriteSequence | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
@@ -110,8 +124,8 @@ export interface RoutedCallFields<K extends CallKind> {
 /**
  * A client's request on its way through the gateway.
  *
- * Invariant: `done` is called at most once. It is a callback because a promise would cost more than everything else that the
- * gateway does for a request.
+ * Invariant: `done` is called at most once. It is a callback because a promise would cost more than
+ * everything else that the gateway does for a request.
  */
 export class RoutedCall<K extends CallKind = CallKind> {
   readonly kind: K;
@@ -134,7 +148,9 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** Set if the call is sampled, here or by its client. The watchers of a write get it. */
   writerTrace: TraceContext | undefined;
   isWrite = false;
-  /** True for a write without keys whose order relative to the other writes of its connection doesn't matter. */
+  /**
+   * True for a write without keys whose order relative to the other writes of its connection doesn't matter.
+   */
   isIndependent = false;
   /** The space in the store that is reserved for this write until it ends. */
   pendingBytes = 0;
@@ -156,7 +172,10 @@ export class RoutedCall<K extends CallKind = CallKind> {
   rewrittenBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
   sendSequence = 0;
-  /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
+  /**
+   * True if a later write of the same connection and key may have taken effect. This one must not be sent
+   * again then.
+   */
   laterWriteMayHaveApplied = false;
   #done: ((outcome: CallOutcome) => void) | undefined;
 
@@ -177,7 +196,9 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#done = fields.done;
   }
 
-  /** Records the values that the member has reported as written again, even if the caller has disconnected. */
+  /**
+   * Records the values that the member has reported as written again, even if the caller has disconnected.
+   */
   recordRewrittenValues(values: readonly RewrittenValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);

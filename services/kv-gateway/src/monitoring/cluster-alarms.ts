@@ -8,7 +8,11 @@ export interface AlarmStatus extends Pick<
   readonly members: readonly Pick<NodeStatus["members"][number], "id" | "role">[];
 }
 
-/** Returns the alarms that make a gateway unhealthy. The alarm of a corrupt member doesn't, while the healthy voters can form a quorum: that member has stopped itself, and the others serve clients. The state machine accepts writes by the same rule. */
+/**
+ * Returns the alarms that make a gateway unhealthy. The alarm of a corrupt member doesn't, while the healthy
+ * voters can form a quorum: that member has stopped itself, and the others serve clients. The state machine
+ * accepts writes by the same rule.
+ */
 export function clusterWideAlarms(status: AlarmStatus): NodeStatus["alarms"] {
   const { alarms, members, joint, witnessObjects: [witnessKey] = [], removedWithAlarm = [] } = status;
   const voters = {

@@ -12,18 +12,27 @@ export interface GatewayMetricsOptions {
   readonly statusTimeoutMs: number;
 }
 
-/** The metrics of a gateway and its home member, with etcd's names where etcd has them. They are read only when they are collected. */
+/**
+ * The metrics of a gateway and its home member, with etcd's names where etcd has them. They are read only
+ * when they are collected.
+ */
 export class GatewayMetrics {
   /** The described member's status at the last {@link collect}. */
   #status: NodeStatus | undefined;
   /**
-   * The member that etcd's metrics about itself describe: the home member. Without one it is the first leader, for as long as that member
-   * responds: counters of different members would look like jumps.
+   * The member that etcd's metrics about itself describe: the home member. Without one it is the first
+   * leader, for as long as that member responds: counters of different members would look like jumps.
    */
   #member: MemberId | undefined;
-  /** Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */
+  /**
+   * Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice
+   * that it is gone.
+   */
   #hasLeader = false;
-  /** The status reports from that member and the leader. Fan-outs send theirs to the member that they follow, usually the leader. */
+  /**
+   * The status reports from that member and the leader. Fan-outs send theirs to the member that they follow,
+   * usually the leader.
+   */
   #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
@@ -44,7 +53,10 @@ export class GatewayMetrics {
     registerMemberMetrics(registry, () => this.#status);
   }
 
-  /** Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not answer in time. */
+  /**
+   * Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not
+   * answer in time.
+   */
   collect(done: (text: string) => void): void {
     const { statusTimeoutMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;

@@ -11,7 +11,10 @@ export interface GatewayReporterOptions {
   readonly name: string;
   /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /** Gives the member in this process a function that builds the status report on demand. Default: the report is sent every second. */
+  /**
+   * Gives the member in this process a function that builds the status report on demand. Default: the report
+   * is sent every second.
+   */
   readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 

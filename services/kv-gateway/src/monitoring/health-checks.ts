@@ -23,7 +23,10 @@ type HealthCallback = (reason: string | undefined, warning?: string) => void;
 /** What the member in the same process adds to `/livez`. */
 export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
-  /** The preconditions of the read check. While one fails, the member has a reason not to serve a read, which a restart would not remove. */
+  /**
+   * The preconditions of the read check. While one fails, the member has a reason not to serve a read, which
+   * a restart would not remove.
+   */
   readonly readPreconditions: readonly HealthCheck[];
 }
 
@@ -38,7 +41,9 @@ export interface HealthChecksDependencies {
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: ShutdownState;
-  /** Reads the active alarms; none if no member responds in time. `warning` is for people, and fails no check. */
+  /**
+   * Reads the active alarms; none if no member responds in time. `warning` is for people, and fails no check.
+   */
   readonly alarms: (done: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
 
@@ -46,8 +51,8 @@ export interface HealthChecksDependencies {
 const PROBE_REQUEST = { key: utf8("health"), limit: 1, keysOnly: true };
 
 /**
- * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when clients' requests fail, and takes
- * no longer than one of them.
+ * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when
+ * clients' requests fail, and takes no longer than one of them.
  */
 export class HealthChecks {
   /** The checks of `/livez`. They fail only for what a restart of this process may cure. */
@@ -107,7 +112,10 @@ export class HealthChecks {
     });
   }
 
-  /** The liveness read. It passes for a gateway without a member, which has no data of its own: its reads fail for the faults of other processes. */
+  /**
+   * The liveness read. It passes for a gateway without a member, which has no data of its own: its reads fail
+   * for the faults of other processes.
+   */
   #readOwnData(done: HealthResultCallback): void {
     const { memberLiveness, transport, stopNotice } = this.dependencies;
     const ifShouldBeReadable = (next: () => void): void => {

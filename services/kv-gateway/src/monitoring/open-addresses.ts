@@ -25,8 +25,8 @@ export function withoutCertificates(
 }
 
 /**
- * Warns of open addresses while there are no users. The cluster tells that only after the start, and authentication may be turned off
- * later.
+ * Warns of open addresses while there are no users. The cluster tells that only after the start, and
+ * authentication may be turned off later.
  */
 export function warnOfOpenAddresses(
   urls: readonly string[],

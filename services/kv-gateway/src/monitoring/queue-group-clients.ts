@@ -5,7 +5,11 @@ import { headerOf, type InboundMessage } from "@quorate/transport";
 const NAMES_MAX = 10;
 const RETENTION_MS = 5 * 60_000;
 
-/** Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. The broker doesn't let their messages through to the gateway's inbox. Only the library sends batches, so plain NATS clients don't count. */
+/**
+ * Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. The broker
+ * doesn't let their messages through to the gateway's inbox. Only the library sends batches, so plain NATS
+ * clients don't count.
+ */
 export class QueueGroupClients {
   readonly #seenAt = new Map<string, Instant>();
 

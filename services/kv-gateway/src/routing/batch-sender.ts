@@ -36,7 +36,10 @@ export interface BatchDependencies {
 const DEADLINE_SPACING_MS = 10;
 /** The minimum retry delay for a refused client. Otherwise the delay is the current queueing time. */
 const RETRY_MS_MIN = 100;
-/** If a batch got a response this recently, the cluster works, and a call that times out in the queue is a case of overload. */
+/**
+ * If a batch got a response this recently, the cluster works, and a call that times out in the queue is a
+ * case of overload.
+ */
 const RECENT_RESPONSE_MS = 500;
 
 /** Collects calls for batches, and fails each one at its deadline, whether it waits or is in flight. */
@@ -72,7 +75,10 @@ export abstract class BatchSender<
     return this.queue.isFilling;
   }
 
-  /** Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in it. */
+  /**
+   * Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in
+   * it.
+   */
   tell(call: C): void {
     if (this.#stopping) return call.fail(definiteFailure("stopped"));
     this.queue.push(call);

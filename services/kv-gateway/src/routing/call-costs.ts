@@ -4,7 +4,10 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixHash } from "./key-prefixes";
 
-/** The fixed cost of a request. Costs are in bytes: a request costs about as much as a kilobyte of payload, and each operation of a transaction a quarter of that. */
+/**
+ * The fixed cost of a request. Costs are in bytes: a request costs about as much as a kilobyte of payload,
+ * and each operation of a transaction a quarter of that.
+ */
 const CALL_COST = 1024;
 const OPERATION_COST = 256;
 /** The rate at which a member's work time is converted to a cost in bytes. */
@@ -15,15 +18,21 @@ export const BULK_COST = 16 * 1024;
 const COST_MAX = 16 * BATCH_COST.max;
 /** How many costs are remembered, each for one connection and prefix. The oldest is evicted first. */
 const LEARNED_MAX = 4096;
-/** All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every later call. */
+/**
+ * All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every
+ * later call.
+ */
 const CHEAP_CALLS_MAX = 20_000;
 
 /**
- * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its response is. So it is expected to cost
- * what the last call of its kind, connection and prefix did.
+ * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its response
+ * is. So it is expected to cost what the last call of its kind, connection and prefix did.
  */
 export class CallCosts {
-  /** The learned costs by cost key. It has only those of bulk work, so that other calls usually need no lookup. */
+  /**
+   * The learned costs by cost key. It has only those of bulk work, so that other calls usually need no
+   * lookup.
+   */
   readonly #learned = new Map<string, number>();
   /** The cost keys of calls with an `assumedCostUnlessCheap` whose last call was cheap. */
   readonly #cheapKeys = new Set<string>();
@@ -49,7 +58,8 @@ export class CallCosts {
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
-      // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time shows both.
+      // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time
+      // shows both.
       const estimated =
         (result.ok ? result.bytes.length : 0) +
         (ranges > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / ranges : 0);

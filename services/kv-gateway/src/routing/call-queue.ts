@@ -6,9 +6,15 @@ import { CallCosts } from "./call-costs";
 import { FairCallQueue } from "./fair-call-queue";
 
 export interface CallQueueOptions {
-  /** Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many requests". */
+  /**
+   * Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many
+   * requests".
+   */
   readonly callsMax: number;
-  /** The bytes of requests that may wait. Beyond them, the client with the largest share of the queue is refused too. */
+  /**
+   * The bytes of requests that may wait. Beyond them, the client with the largest share of the queue is
+   * refused too.
+   */
   readonly bytesMax: number;
   /** Calls in one batch. */
   readonly batchCallsMax: number;
@@ -33,13 +39,19 @@ const MEMORY_FREEING_KINDS: ReadonlySet<CallKind> = new Set([
 /** The limit that a call has run into. */
 export type QueueLimit = "memory" | "waiting-requests";
 
-/** Holds the calls that wait to be sent, and splits them into batches. If one batch can't take all calls, they are queued fairly by client. */
+/**
+ * Holds the calls that wait to be sent, and splits them into batches. If one batch can't take all calls, they
+ * are queued fairly by client.
+ */
 export class CallQueue<C extends RoutedCall> {
   readonly costs = new CallCosts();
   /** Calls of refused batches. They are sent again before all others. */
   #requeued: C[] = [];
   readonly #fairQueue = new FairCallQueue<C>();
-  /** The newest calls. They move to `#fairQueue` only if they must wait, so a gateway without a backlog pays nothing for fairness. */
+  /**
+   * The newest calls. They move to `#fairQueue` only if they must wait, so a gateway without a backlog pays
+   * nothing for fairness.
+   */
   readonly #fresh = new Deque<C>();
   #bytes = 0;
 
@@ -70,7 +82,10 @@ export class CallQueue<C extends RoutedCall> {
     return this.#fairQueue.onlyClient;
   }
 
-  /** Adds a call. If the queue is full, calls of the largest consumer are evicted, which may be the sender of this call. */
+  /**
+   * Adds a call. If the queue is full, calls of the largest consumer are evicted, which may be the sender of
+   * this call.
+   */
   push(call: C): void {
     this.options.memory?.recordAllocation(call.bytes.length);
     this.#fresh.push(call);
@@ -88,7 +103,10 @@ export class CallQueue<C extends RoutedCall> {
     }
   }
 
-  /** Returns the calls of a refused batch to the head of the queue. The limits don't apply, since the calls were accepted before. */
+  /**
+   * Returns the calls of a refused batch to the head of the queue. The limits don't apply, since the calls
+   * were accepted before.
+   */
   requeue(calls: readonly C[]): void {
     for (const call of calls) this.#bytes += call.bytes.length;
     this.#requeued = [...calls, ...this.#requeued].sort((a, b) => a.sendSequence - b.sendSequence);

@@ -9,16 +9,25 @@ import { prefixHash, staysInPrefix } from "./key-prefixes";
 interface QueueEntry<C> {
   readonly arrival: number;
   readonly connectionQueue: ConnectionQueue<C>;
-  /** Unset when the call has left, so that its bytes are freed while the entry is still in the connection's queue. */
+  /**
+   * Unset when the call has left, so that its bytes are freed while the entry is still in the connection's
+   * queue.
+   */
   waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
 
 /** The waiting calls of one connection. */
 interface ConnectionQueue<C> {
   readonly name: string;
-  /** The bulk connections of a client are one flow, and its other connections another. The group doesn't change while calls wait, to keep their order. */
+  /**
+   * The bulk connections of a client are one flow, and its other connections another. The group doesn't
+   * change while calls wait, to keep their order.
+   */
   readonly group: "bulk" | "light";
-  /** The service of the first call, else the connection. It doesn't change either, so a new service name for each call gains nothing. */
+  /**
+   * The service of the first call, else the connection. It doesn't change either, so a new service name for
+   * each call gains nothing.
+   */
   readonly service: string;
   readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
@@ -26,7 +35,8 @@ interface ConnectionQueue<C> {
 }
 
 /**
- * A fair queue of calls. It is shared by cost among clients, within a client among its services and connections, and within a connection among the prefixes of keys.
+ * A fair queue of calls. It is shared by cost among clients, within a client among its services and
+ * connections, and within a connection among the prefixes of keys.
  *
  * Invariant: two writes of one connection that can touch the same key leave in the order in which they came.
  */
@@ -84,7 +94,9 @@ export class FairCallQueue<C extends RoutedCall> {
     return taken.sort((a, b) => a.arrival - b.arrival).map(({ call }) => call);
   }
 
-  /** Removes the newest call of the client, connection and prefix that have the largest share of the queue. */
+  /**
+   * Removes the newest call of the client, connection and prefix that have the largest share of the queue.
+   */
   takeLargest(): C | undefined {
     const entry = this.#queue.newestOfLargestFlow()?.item;
     const call = entry?.waiting?.call;
@@ -97,7 +109,10 @@ export class FairCallQueue<C extends RoutedCall> {
     for (const { item } of this.#queue.tickets()) if (shouldRemove(item.waiting!.call)) this.#remove(item);
   }
 
-  /** Returns the next entry. If that would pass a barrier of its connection, the connection's oldest call goes instead. */
+  /**
+   * Returns the next entry. If that would pass a barrier of its connection, the connection's oldest call goes
+   * instead.
+   */
   #next(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
     const barrier = entry?.connectionQueue.barriers.peek();

@@ -23,8 +23,9 @@ export function parseHomeMemberId(value: string): MemberId | undefined {
 }
 
 /**
- * Keeps the home member of a separate gateway up to date. A raft-node that heals gets a new id, but keeps its name and its client URLs. If
- * no member matches, the gateway has no home member and responds for the whole cluster until one does.
+ * Keeps the home member of a separate gateway up to date. A raft-node that heals gets a new id, but keeps its
+ * name and its client URLs. If no member matches, the gateway has no home member and responds for the whole
+ * cluster until one does.
  *
  * A member that is only down stays the home member, so that monitoring notices it by Status.
  */
@@ -73,7 +74,8 @@ export class HomeMemberResolver implements Disposable {
     if (!isFromLeader && appliedIndex < this.#appliedIndex) return;
     this.#appliedIndex = appliedIndex;
     const listed = this.#find(members);
-    // After a failover, the members of the lost site are listed as standbys, although they may never run in the new cluster.
+    // After a failover, the members of the lost site are listed as standbys, although they may never run in
+    // the new cluster.
     const isLost = listed?.isStandby === true && ![...tracker.members].includes(listed.id);
     const home = isLost ? undefined : listed;
     if (home === undefined && !isFromLeader) return;

@@ -5,7 +5,10 @@ const SLASH = 0x2f;
 /** Slashes after this many bytes don't count, so that names of prefixes stay short. */
 export const PREFIX_BYTES_MAX = 128;
 
-/** Returns the length of the first `parts` parts of a key: with 2, that of `/registry/pods/` for `/registry/pods/default/web`. */
+/**
+ * Returns the length of the first `parts` parts of a key: with 2, that of `/registry/pods/` for
+ * `/registry/pods/default/web`.
+ */
 export function prefixLength(key: Uint8Array, parts: number): number {
   const end = Math.min(key.length, PREFIX_BYTES_MAX);
   let length = 0;
@@ -17,7 +20,10 @@ export function prefixLength(key: Uint8Array, parts: number): number {
   return length;
 }
 
-/** Identifies a prefix by a hash, which costs less than a string. Two prefixes with the same hash merely share a flow of the fair queue. */
+/**
+ * Identifies a prefix by a hash, which costs less than a string. Two prefixes with the same hash merely share
+ * a flow of the fair queue.
+ */
 export function prefixHash(key: Uint8Array, parts: number): number {
   let hash = 0;
   for (let index = prefixLength(key, parts) - 1; index >= 0; index -= 1)
@@ -34,7 +40,8 @@ export function staysInPrefix(request: KeyRequest, key: Uint8Array): boolean {
   return everyRange(request, ({ key: first, rangeEnd }) => {
     if (prefixLength(first, 2) !== length || !sharesPrefix(first, length)) return false;
     if (rangeEnd === undefined || rangeEnd.length === 0) return true;
-    // A range under a shorter prefix may contain longer ones. The range end of a complete prefix is the prefix with its last slash incremented.
+    // A range under a shorter prefix may contain longer ones. The range end of a complete prefix is the
+    // prefix with its last slash incremented.
     const isEndOfPrefix = rangeEnd.length === length && rangeEnd[length - 1] === SLASH + 1;
     return hasTwoParts && sharesPrefix(rangeEnd, isEndOfPrefix ? length - 1 : length);
   });

@@ -5,7 +5,11 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 const POLL_INTERVAL_MS = 500;
 
-/** Reports whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all members receives no notice, and so keeps the leader that it knew. An idle gateway must know it too, or clients would move there and lose their writes. */
+/**
+ * Reports whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all
+ * members receives no notice, and so keeps the leader that it knew. An idle gateway must know it too, or
+ * clients would move there and lose their writes.
+ */
 export class LeaderContact {
   readonly #changes: Subscription;
   #timer: Timer | undefined;
@@ -24,7 +28,10 @@ export class LeaderContact {
     return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_TIMEOUT_MS;
   }
 
-  /** Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its own raft-node. */
+  /**
+   * Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its
+   * own raft-node.
+   */
   start(): void {
     this.#timer ??= setAlignedInterval(this.clock, POLL_INTERVAL_MS, () => this.#poll());
   }

@@ -38,7 +38,10 @@ interface PendingRequest extends RequestLimits {
   readonly repeatable: boolean;
   readonly startedAt: Instant;
   readonly done: (outcome: RequestOutcome) => void;
-  /** True after an attempt without a response. The request may take effect then, even if a later attempt fails. */
+  /**
+   * True after an attempt without a response. The request may take effect then, even if a later attempt
+   * fails.
+   */
   mayHaveTakenEffect: boolean;
   /** The failure that explains the last refusal. */
   lastRefusal: FailureCode | undefined;

@@ -6,8 +6,8 @@ import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 type StatusCallback = (status: NodeStatus | undefined) => void;
 
 /**
- * Finds the status of the leader. Right after an election the gateway may not know the new leader, and a follower may not
- * know it either. So a follower's status is only used if no candidate leads.
+ * Finds the status of the leader. Right after an election the gateway may not know the new leader, and a
+ * follower may not know it either. So a follower's status is only used if no candidate leads.
  */
 export class LeaderStatus {
   constructor(
@@ -32,7 +32,10 @@ export class LeaderStatus {
     });
   }
 
-  /** Queries all members, and passes on the status of the first one that leads, or else the one with the highest term. */
+  /**
+   * Queries all members, and passes on the status of the first one that leads, or else the one with the
+   * highest term.
+   */
   #queryAll(
     members: readonly MemberId[],
     knownStatus: NodeStatus,

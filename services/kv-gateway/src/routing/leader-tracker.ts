@@ -23,12 +23,15 @@ export interface ReportedSpace extends StoreCapacity {
 
 /** The time in which a node must name the leader again after a follower has lost it. */
 const CONFIRM_MS = 1000;
-/** How long a notice that the leader has no memory for more leases stays valid. The leader repeats it twice a second. */
+/**
+ * How long a notice that the leader has no memory for more leases stays valid. The leader repeats it twice a
+ * second.
+ */
 const FULL_OF_LEASES_MS = 5000;
 
 /**
- * Tracks the leader by the notices on `q.<cluster>.leader`. Nodes publish one when their view changes, and when somebody
- * requests it with an empty message.
+ * Tracks the leader by the notices on `q.<cluster>.leader`. Nodes publish one when their view changes, and
+ * when somebody requests it with an empty message.
  */
 export class LeaderTracker {
   /** The cluster's lineage, from the last notice of a leader. */
@@ -47,7 +50,10 @@ export class LeaderTracker {
   #pollTimer: Timer | undefined;
   #confirmTimer: Timer | undefined;
   #lossTimer: Timer | undefined;
-  /** After how long without a leader it counts as lost, from the last notice. Only the nodes know whether they have a witness. */
+  /**
+   * After how long without a leader it counts as lost, from the last notice. Only the nodes know whether they
+   * have a witness.
+   */
   #reportedLostAfterMs = 0;
   #closed = false;
 
@@ -76,7 +82,10 @@ export class LeaderTracker {
     return this.#leader;
   }
 
-  /** Whether callers that require a leader are refused now. After a start they wait for the first election instead, because etcd opens its port only after it, and its clients give up a watch that is refused. */
+  /**
+   * Whether callers that require a leader are refused now. After a start they wait for the first election
+   * instead, because etcd opens its port only after it, and its clients give up a watch that is refused.
+   */
   get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
     return this.#lastKnownLeader !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
@@ -108,7 +117,10 @@ export class LeaderTracker {
     return { unsubscribe: () => void this.#listeners.delete(listener) };
   }
 
-  /** Calls `listener` when there has been no leader for longer than a failover takes. Streams that require a leader end then. */
+  /**
+   * Calls `listener` when there has been no leader for longer than a failover takes. Streams that require a
+   * leader end then.
+   */
   onLoss(listener: () => void): Subscription {
     this.#lossListeners.add(listener);
     return { unsubscribe: () => void this.#lossListeners.delete(listener) };
@@ -125,7 +137,10 @@ export class LeaderTracker {
     else if (report.sender === leader.member && report.term < leader.term) this.#checkLowerTerm(leader);
   }
 
-  /** Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no other leader is known. */
+  /**
+   * Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no
+   * other leader is known.
+   */
   suspect(leader: LeaderTerm): void {
     if (this.#view.suspect(leader)) this.#changed();
   }
@@ -153,14 +168,20 @@ export class LeaderTracker {
     this.#storeSpace = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
-  /** Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without a quorum no later term begins, so only the lack of a response shows that it is gone. */
+  /**
+   * Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without
+   * a quorum no later term begins, so only the lack of a response shows that it is gone.
+   */
   #confirm(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();
     this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.suspect(leader));
     this.#requestNotices();
   }
 
-  /** Handles a lower term from the leader itself. Either the notice is late, or the leader's disk was rolled back. In that case it responds to each request with that term again. */
+  /**
+   * Handles a lower term from the leader itself. Either the notice is late, or the leader's disk was rolled
+   * back. In that case it responds to each request with that term again.
+   */
   #checkLowerTerm(leader: LeaderTerm): void {
     const now = this.clock.now();
     if (now - this.#checkedLowerTermAt < 2 * CONFIRM_MS) return;

@@ -18,9 +18,9 @@ const UNANSWERED_MAX = 10;
 /**
  * Finds the leader from the views of all nodes.
  *
- * It is the leader named for the highest term, unless a node has seen a later term without a leader (during an election), or
- * the named node itself says that it doesn't lead. A wrong result only costs a refusal: a proposal names its term, and a node
- * accepts it only if it leads that term.
+ * It is the leader named for the highest term, unless a node has seen a later term without a leader (during
+ * an election), or the named node itself says that it doesn't lead. A wrong result only costs a refusal: a
+ * proposal names its term, and a node accepts it only if it leads that term.
  */
 export class LeaderView {
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
@@ -58,7 +58,10 @@ export class LeaderView {
     return this.#update();
   }
 
-  /** Counts a request for notices, and drops the reports that are not renewed. After disks were rolled back, the term of a node that is gone may be above every term that the cluster reaches. */
+  /**
+   * Counts a request for notices, and drops the reports that are not renewed. After disks were rolled back,
+   * the term of a node that is gone may be above every term that the cluster reaches.
+   */
   expireReports(): boolean {
     for (const [sender, belief] of this.#reports) {
       belief.unanswered += 1;

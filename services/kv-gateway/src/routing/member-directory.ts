@@ -9,8 +9,9 @@ const REFRESH_MS = 5000;
 const INITIAL_REFRESH_MS = 200;
 
 /**
- * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a notice about the
- * leader count as voters. The list may be out of date, so callers must try another member if one doesn't answer.
+ * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a
+ * notice about the leader count as voters. The list may be out of date, so callers must try another member if
+ * one doesn't answer.
  */
 export class MemberDirectory {
   /** True if the home member has taken the place of an earlier one while this gateway ran. */
@@ -23,7 +24,10 @@ export class MemberDirectory {
   #closed = false;
 
   constructor(
-    /** The member that this gateway represents, if any. It is tried first. `HomeMemberResolver` changes it, so keep no copy. */
+    /**
+     * The member that this gateway represents, if any. It is tried first. `HomeMemberResolver` changes it, so
+     * keep no copy.
+     */
     public homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
@@ -32,7 +36,10 @@ export class MemberDirectory {
     this.#refresh();
   }
 
-  /** Members that can answer linearizable reads. The current leader is always included, even if the list is out of date. */
+  /**
+   * Members that can answer linearizable reads. The current leader is always included, even if the list is
+   * out of date.
+   */
   get voters(): readonly MemberId[] {
     const voters = this.#voters.length > 0 ? this.#voters : this.#noticeSenders();
     const leader = this.tracker.leader?.member;
@@ -59,7 +66,9 @@ export class MemberDirectory {
     return this.#standbys.includes(member);
   }
 
-  /** The listed members and all that have sent a notice, because the list may come from a member that lags. */
+  /**
+   * The listed members and all that have sent a notice, because the list may come from a member that lags.
+   */
   get knownMembers(): readonly MemberId[] {
     return [...new Set([...this.all, ...this.#noticeSenders()])];
   }
@@ -71,8 +80,8 @@ export class MemberDirectory {
 
   #refresh(): void {
     const hasList = this.#voters.length > 0;
-    // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
-    // since all of its members may have been replaced.
+    // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that
+    // aren't in the list, since all of its members may have been replaced.
     const candidates = this.knownMembers;
     const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobin += 1;

@@ -3,7 +3,11 @@ import { decodeHeaderRevision } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest } from "@quorate/wire";
 
-/** The newest revision that a client of this gateway may have seen. A member of etcd responds only from its own state, so its revisions never fall. A gateway has responses from several members and from a fan-out, and any of them may lag behind another. So it requires at least this revision from each. */
+/**
+ * The newest revision that a client of this gateway may have seen. A member of etcd responds only from its
+ * own state, so its revisions never fall. A gateway has responses from several members and from a fan-out,
+ * and any of them may lag behind another. So it requires at least this revision from each.
+ */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
   #clientVisibleRevision = 0 as Revision;
@@ -13,7 +17,10 @@ export class NewestRevision implements SeenRevision {
     return this.#revision;
   }
 
-  /** The newest revision that was sent to a client. It leaves out what the gateway has read for itself, perhaps at another member, which must not hide the lag of its own member. */
+  /**
+   * The newest revision that was sent to a client. It leaves out what the gateway has read for itself,
+   * perhaps at another member, which must not hide the lag of its own member.
+   */
   get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }

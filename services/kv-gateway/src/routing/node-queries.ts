@@ -87,7 +87,10 @@ export class NodeQueries {
     );
   }
 
-  /** Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node didn't answer. */
+  /**
+   * Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node
+   * didn't answer.
+   */
   expiredLeases(
     member: MemberId,
     after: number,
@@ -98,14 +101,17 @@ export class NodeQueries {
   }
 
   /**
-   * Waits until the node has applied everything that the cluster acknowledged before this call. This is a linearizable read
-   * without keys.
+   * Waits until the node has applied everything that the cluster acknowledged before this call. This is a
+   * linearizable read without keys.
    */
   readBarrier(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
     this.#sendEmptyRead(member, { serializable: false }, timeoutMs, done);
   }
 
-  /** Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it hasn't yet. */
+  /**
+   * Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it
+   * hasn't yet.
+   */
   waitForRevision(
     member: MemberId,
     revision: number,
@@ -130,7 +136,8 @@ export class NodeQueries {
   /**
    * Sends a query that can take long.
    *
-   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't answer within `timeoutMs`.
+   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't answer within
+   *   `timeoutMs`.
    */
   maintenance(
     member: MemberId,
@@ -144,7 +151,8 @@ export class NodeQueries {
   /**
    * Asks a member to start a site failover.
    *
-   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't respond within `timeoutMs`.
+   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't respond within
+   *   `timeoutMs`.
    */
   failover(
     member: MemberId,

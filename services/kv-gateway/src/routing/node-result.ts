@@ -5,10 +5,16 @@ import { PartFetcher, type PartFetcherOptions } from "../call/part-fetcher";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/** A response up to this size is copied even if its memory never changes. The copy shares a write to the socket with other responses. */
+/**
+ * A response up to this size is copied even if its memory never changes. The copy shares a write to the
+ * socket with other responses.
+ */
 const COPIED_BYTES_MAX = 32 * 1024;
 
-/** Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
+/**
+ * Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of
+ * results.
+ */
 export function decodeBatchResults(payload: Uint8Array, count: number): NodeResponse | undefined {
   const response = tryDecode(decodeNodeResponse, payload);
   return response?.kind === "results" && response.results.length !== count ? undefined : response;
@@ -17,7 +23,8 @@ export function decodeBatchResults(payload: Uint8Array, count: number): NodeResp
 /**
  * Settles a call with the result of its execution. The response isn't decoded.
  *
- * @param source The member that keeps the rest of a large response, and the failure to report if that rest is lost.
+ * @param source The member that keeps the rest of a large response, and the failure to report if that rest is
+ *   lost.
  * @param isImmutable True if the memory of the result never changes.
  */
 export function settleFromResult(

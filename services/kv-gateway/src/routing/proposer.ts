@@ -1,26 +1,29 @@
 /**
- * Sends the writes of a gateway to the leader, in batches. A batch has the calls of one turn of the event loop, or those that arrived while
- * too many batches were in flight. It becomes one log entry.
+ * Sends the writes of a gateway to the leader, in batches. A batch has the calls of one turn of the event
+ * loop, or those that arrived while too many batches were in flight. It becomes one log entry.
  *
- * The hard part is a change of the leader. Clients should notice as little of it as possible, so the proposer sends their writes again. But
- * the obvious rule, to repeat a batch until it is answered, loses updates. Suppose that `put x=1` is applied and its response is lost.
- * Another client then writes `x=2`, and the repeated put sets x back to 1. Members could recognize a repeated write by an id (thesis §6.3),
- * but each of them would have to store the ids, and etcd's clients send none.
+ * The hard part is a change of the leader. Clients should notice as little of it as possible, so the proposer
+ * sends their writes again. But the obvious rule, to repeat a batch until it is answered, loses updates.
+ * Suppose that `put x=1` is applied and its response is lost. Another client then writes `x=2`, and the
+ * repeated put sets x back to 1. Members could recognize a repeated write by an id (thesis §6.3), but each of
+ * them would have to store the ids, and etcd's clients send none.
  *
  * So the proposer distinguishes a batch that certainly had no effect from one whose outcome is unknown:
  *
- * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without a response it
- *   fails with an unknown outcome and is never sent again.
- * - A batch names the leader's term, and is accepted only in that term. So a copy that the broker delivers after a change of the leader has
- *   no effect.
- * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same batch before the restart. So the
- *   outcome is unknown.
+ * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't
+ *   connected. Without a response it fails with an unknown outcome and is never sent again.
+ * - A batch names the leader's term, and is accepted only in that term. So a copy that the broker delivers
+ *   after a change of the leader has no effect.
+ * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same
+ *   batch before the restart. So the outcome is unknown.
  *
- * Sending again could also reverse the order of a connection's writes, because several batches are in flight at once. So new batches wait a
- * moment for those that will probably be refused. And a call is not sent again after a later write of its connection to the same key that
- * may have taken effect. Such a call fails instead.
+ * Sending again could also reverse the order of a connection's writes, because several batches are in flight
+ * at once. So new batches wait a moment for those that will probably be refused. And a call is not sent again
+ * after a later write of its connection to the same key that may have taken effect. Such a call fails
+ * instead.
  *
- * A write of the client library is valid for one leader only. It goes back to its client, which may have given it up: see `WriteSequence`.
+ * A write of the client library is valid for one leader only. It goes back to its client, which may have
+ * given it up: see `WriteSequence`.
  */
 import {
   assertNever,
@@ -54,7 +57,10 @@ import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sen
 import { markUnsafeToResend } from "./write-order";
 import { WriteFencing } from "./write-fencing";
 
-/** The message for a proposal that the leader refuses as "malformed". It also does so for a command that its cluster version lacks. */
+/**
+ * The message for a proposal that the leader refuses as "malformed". It also does so for a command that its
+ * cluster version lacks.
+ */
 const UNREADABLE_PROPOSAL =
   "the leader could not read the proposal. If an upgrade is under way, start and upgrade all members, then try again";
 
@@ -65,8 +71,8 @@ export interface ProposerOptions {
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
   /**
-   * The time for a deposed leader to answer after the next one was elected, in milliseconds. It ends early if the process of
-   * the old leader is gone, or hangs.
+   * The time for a deposed leader to answer after the next one was elected, in milliseconds. It ends early if
+   * the process of the old leader is gone, or hangs.
    */
   readonly deposedGraceMs: number;
   /** The delay between a refusal and the next attempt. A new leader ends it. */
@@ -88,11 +94,15 @@ interface Batch {
 }
 
 /**
- * New batches wait at most this many milliseconds for a batch that will probably be refused, so that its calls keep their order when they
- * are sent again. A former leader that still runs refuses sooner.
+ * New batches wait at most this many milliseconds for a batch that will probably be refused, so that its
+ * calls keep their order when they are sent again. A former leader that still runs refuses sooner.
  */
 const REFUSAL_WAIT_MS_MAX = 250;
-/** The time after which a batch may count as lost. A route between brokers that breaks for a moment loses batches, which would then block all writes until their deadlines. So one more batch is sent as a probe after this long without any. If it gets a response, the older ones no longer count towards the limit. */
+/**
+ * The time after which a batch may count as lost. A route between brokers that breaks for a moment loses
+ * batches, which would then block all writes until their deadlines. So one more batch is sent as a probe
+ * after this long without any. If it gets a response, the older ones no longer count towards the limit.
+ */
 const LOST_BATCH_MS = 1000;
 
 /** The queue of writes, and the batches of them that are in flight. */
@@ -173,7 +183,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       const since = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
       if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.fireBy(since + REFUSAL_WAIT_MS_MAX);
     }
-    // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
+    // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request`
+    // returns.
     while (!isSameLeader(leader, this.#refusedBy) && this.queue.size > 0) {
       const probeAt = this.#lastSentAt + LOST_BATCH_MS;
       const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
@@ -200,7 +211,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return refusal === undefined;
   }
 
-  /** Called when a batch has or may have taken effect. Marks the earlier calls without a response that must not be sent again after it. */
+  /**
+   * Called when a batch has or may have taken effect. Marks the earlier calls without a response that must
+   * not be sent again after it.
+   */
   #markEarlierWrites({ calls }: Batch): void {
     const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
@@ -310,7 +324,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (term > 0) this.dependencies.tracker.learn({ sender: batch.leader.member, term, leader });
   }
 
-  /** Returns the calls of a batch without effect to the head of the queue, and delays the next batch to the same leader. */
+  /**
+   * Returns the calls of a batch without effect to the head of the queue, and delays the next batch to the
+   * same leader.
+   */
   #requeue(batch: Batch): void {
     const { clock } = this.dependencies;
     const now = clock.now();
@@ -348,7 +365,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.scheduleSend();
   }
 
-  /** Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has long been unresponsive and still is. */
+  /**
+   * Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has
+   * long been unresponsive and still is.
+   */
   #giveUpIfGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;
@@ -363,7 +383,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   /**
-   * Fails the batches of deposed leaders. They may never answer, and the callers shouldn't wait until their deadlines.
+   * Fails the batches of deposed leaders. They may never answer, and the callers shouldn't wait until their
+   * deadlines.
    *
    * @param member Only the batches of this member. Default: all.
    */

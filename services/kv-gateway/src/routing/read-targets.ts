@@ -9,7 +9,8 @@ import type { UnresponsiveMembers } from "./unresponsive-members";
  * Which members get reads:
  * - "spread": all members, round robin.
  * - "leader": the leader, which needs no other member to find the read index.
- * - "auto": the leader while there is one batch at a time, for low latency. If there are more, the member that the gateway represents, or round robin if it represents none.
+ * - "auto": the leader while there is one batch at a time, for low latency. If there are more, the member
+ *   that the gateway represents, or round robin if it represents none.
  * - "home": the member that the gateway represents.
  */
 export type ReadPreference = "auto" | "spread" | "leader" | "home";
@@ -26,7 +27,10 @@ export interface ReadTargetsOptions {
   readonly avoidMs: number;
 }
 
-/** After the home member has failed a read, a distant leader serves reads for this long: the member may be catching up over the link between the sites. */
+/**
+ * After the home member has failed a read, a distant leader serves reads for this long: the member may be
+ * catching up over the link between the sites.
+ */
 const CATCH_UP_MS = 30_000;
 
 /** Chooses the member for a read. Every choice is correct, but some are faster. */
@@ -46,7 +50,8 @@ export class ReadTargets implements TargetSelector {
   /**
    * Chooses a member.
    *
-   * @param tried Members that refused this batch or didn't respond. They are chosen again only if all have been tried.
+   * @param tried Members that refused this batch or didn't respond. They are chosen again only if all have
+   *   been tried.
    */
   choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
@@ -88,7 +93,10 @@ export class ReadTargets implements TargetSelector {
     return toLeader ? this.tracker.leader?.member : homeMember;
   }
 
-  /** Whether the home member is better than a distant leader. Its read index takes one round trip too, and the values stay off the link between the sites. */
+  /**
+   * Whether the home member is better than a distant leader. Its read index takes one round trip too, and the
+   * values stay off the link between the sites.
+   */
   #isHomeBetter(candidates: readonly MemberId[]): boolean {
     return (
       candidates.includes(this.directory.homeMember!) &&

@@ -23,7 +23,10 @@ export interface NodeRequestType<C extends RoutedCall> {
   readonly encode: (calls: readonly C[], headerMemberId: RespondAs) => Uint8Array;
 }
 
-/** Encodes a batch of reads. Only a call that is alone in its batch gets a large response, because other calls would wait for it. */
+/**
+ * Encodes a batch of reads. Only a call that is alone in its batch gets a large response, because other calls
+ * would wait for it.
+ */
 function encodeRead(
   reads: readonly ReadCall[],
   headerMemberId: RespondAs,
@@ -65,7 +68,10 @@ export function longRead(serializable: boolean, length: ReadRequest["length"]): 
   };
 }
 
-/** Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends the lease. */
+/**
+ * Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends
+ * the lease.
+ */
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {
   operation: "lease",
   encode: (queries, headerMemberId) => encodeLeaseRequest({ queries, answerAs: headerMemberId }),
@@ -93,7 +99,10 @@ export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   /** Batches that may wait for a response or for the next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /** The time for a member to answer, in milliseconds. It doubles with each attempt, since a large response may need it. */
+  /**
+   * The time for a member to answer, in milliseconds. It doubles with each attempt, since a large response
+   * may need it.
+   */
   readonly attemptMs: number;
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
@@ -118,8 +127,8 @@ interface Batch<C extends RoutedCall> {
 }
 
 /**
- * Sends reads to members in batches. Reads are safe to repeat, so it tries other members until one answers or the calls time
- * out.
+ * Sends reads to members in batches. Reads are safe to repeat, so it tries other members until one answers or
+ * the calls time out.
  */
 export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batch<C>> {
   readonly #batchSize: AdaptiveBatchSize;
@@ -138,7 +147,10 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     super.close();
   }
 
-  /** Tries all batches again now. An attempt may be stuck at the former leader, and its timeout doubles with each retry. */
+  /**
+   * Tries all batches again now. An attempt may be stuck at the former leader, and its timeout doubles with
+   * each retry.
+   */
   leaderChanged(): void {
     for (const batch of [...this.inFlight]) {
       batch.retryTimer?.cancel();
@@ -256,7 +268,10 @@ function toMemberFailure(result: RequestResult, response: NodeResponse | undefin
 /** The size of a response at which a member stops reading, roughly. */
 const RESPONSE_BYTES_LIMIT = 2 * 1024 * 1024;
 
-/** Chooses how many calls share a request, from the sizes of the last responses. If a batch were too large, the member would serve only some of its calls and the others would have to be sent again. */
+/**
+ * Chooses how many calls share a request, from the sizes of the last responses. If a batch were too large,
+ * the member would serve only some of its calls and the others would have to be sent again.
+ */
 export class AdaptiveBatchSize {
   #callsMax: number;
 

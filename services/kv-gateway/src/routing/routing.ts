@@ -55,13 +55,19 @@ export interface RoutingDependencies {
 type Readers = Readonly<Record<"linearizable" | "serializable", Reader>>;
 
 const LEADER_POLL_MS = 500;
-/** How many election timeouts the gateway waits for the first leader. A member starts an election after one to two of them. */
+/**
+ * How many election timeouts the gateway waits for the first leader. A member starts an election after one to
+ * two of them.
+ */
 const FIRST_ELECTION_TIMEOUTS = 3;
 const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A batch waits for its slowest lease, so several may be in flight. */
 const LEASE_BATCHES_IN_FLIGHT = 16;
-/** The options for reads that take several steps. They share one thread, so more at once would only make each slower. An early second attempt would double the work. */
+/**
+ * The options for reads that take several steps. They share one thread, so more at once would only make each
+ * slower. An early second attempt would double the work.
+ */
 const STEPPED_READ_OPTIONS = { batchesInFlightMax: 2, attemptMs: 4000 };
 /** The most leases in one batch that lists their keys. Writes wait while the leader reads them. */
 const LISTED_LEASES_MAX = 4;
@@ -83,18 +89,33 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: Readers;
-  /** Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of large ranges. */
+  /**
+   * Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of
+   * large ranges.
+   */
   readonly stepped: Readers;
-  /** The readers for the users and roles. They are separate, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
+  /**
+   * The readers for the users and roles. They are separate, so that a full queue of reads doesn't keep
+   * callers and their renewals from being checked.
+   */
   readonly authReaders: Readers;
   readonly leaseReader: Reader<LeaseQueryCall>;
-  /** Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated only late. */
+  /**
+   * Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated
+   * only late.
+   */
   readonly leaseKeys: Reader<LeaseQueryCall>;
   /** Checks who may renew a lease. */
   readonly leaderState: Reader;
-  /** Polls for the jobs of work queues. Only one member can keep their workers apart, so it reads at the leader. */
+  /**
+   * Polls for the jobs of work queues. Only one member can keep their workers apart, so it reads at the
+   * leader.
+   */
   readonly jobPolls: Reader;
-  /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
+  /**
+   * Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that
+   * it has just got.
+   */
   readonly leaseLister: Reader;
   readonly #unresponsiveMembers: UnresponsiveMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
@@ -180,7 +201,10 @@ export class Routing {
     ];
   }
 
-  /** Returns the member id for all response headers. Clients expect one id from one endpoint, whichever member responds. */
+  /**
+   * Returns the member id for all response headers. Clients expect one id from one endpoint, whichever member
+   * responds.
+   */
   readonly answerAs = (): RespondAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
@@ -214,7 +238,10 @@ export class Routing {
     };
   }
 
-  /** The options of a queue that ignores memory pressure. Leases may be what fills the memory, and their renewals must go on. */
+  /**
+   * The options of a queue that ignores memory pressure. Leases may be what fills the memory, and their
+   * renewals must go on.
+   */
   get #unthrottledQueueOptions(): CallQueueOptions {
     return { ...this.#queueOptions, memory: undefined };
   }
@@ -291,8 +318,8 @@ export class Routing {
         requestType,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
         queue: this.#unthrottledQueueOptions,
-        // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be
-        // another leader.
+        // A request for a lease that is about to expire waits for a commit. If that takes longer than an
+        // election timeout, there may be another leader.
         attemptMs,
         attemptMsMax: 4 * attemptMs,
         backOff: BACK_OFF,

@@ -23,8 +23,9 @@ export class TimeoutCause {
   }
 
   /**
-   * Returns "leader failed" if the request started less than two election timeouts before the current leader was elected. Returns
-   * "connection lost" if the connection to the broker was down after the request started. Otherwise it is a plain timeout.
+   * Returns "leader failed" if the request started less than two election timeouts before the current leader
+   * was elected. Returns "connection lost" if the connection to the broker was down after the request
+   * started. Otherwise it is a plain timeout.
    */
   classify(startedAt: Instant): FailureCode {
     const electedAt = this.tracker.lastKnownLeader?.since;

@@ -3,8 +3,9 @@ import type { MemberId } from "./leader-view";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 /**
- * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its leadership. It stays there until it
- * responds to a status probe. All readers share the list, so that each needn't find out with a client's read.
+ * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its
+ * leadership. It stays there until it responds to a status probe. All readers share the list, so that each
+ * needn't find out with a client's read.
  */
 export class UnresponsiveMembers {
   /** When each member was last probed. */

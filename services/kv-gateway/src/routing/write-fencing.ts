@@ -2,7 +2,10 @@ import type { WriteSequence } from "@quorate/protocol";
 import type { StampedCommands } from "@quorate/wire";
 import type { WriteCall } from "../call/routed-call";
 
-/** The gateway's part of fencing: it knows the leader's epoch, and passes the stamps of clients on. `WriteSequence` explains the protocol. */
+/**
+ * The gateway's part of fencing: it knows the leader's epoch, and passes the stamps of clients on.
+ * `WriteSequence` explains the protocol.
+ */
 export class WriteFencing {
   #term = 0;
   #generation = 0;

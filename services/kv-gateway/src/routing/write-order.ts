@@ -11,7 +11,10 @@ interface LastWrites {
   readonly byKey: Map<string, number>;
 }
 
-/** Sets `laterWriteMayHaveApplied` for each of `calls` whose connection has a later write in `sent` that can touch the same key. */
+/**
+ * Sets `laterWriteMayHaveApplied` for each of `calls` whose connection has a later write in `sent` that can
+ * touch the same key.
+ */
 export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const connections = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {

@@ -5,7 +5,10 @@ const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 const PING_INTERVAL_MS_MIN = 1000;
 const PROGRESS_MS_MIN = 100;
 
-/** Returns the schema of an interval. As in etcd, any duration is accepted, and 0 stands for `zeroMs`. A duration out of range is clamped. */
+/**
+ * Returns the schema of an interval. As in etcd, any duration is accepted, and 0 stands for `zeroMs`. A
+ * duration out of range is clamped.
+ */
 function interval(
   example: string,
   {

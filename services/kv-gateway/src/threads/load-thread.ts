@@ -7,8 +7,8 @@ import type { Logger } from "@quorate/telemetry";
 const sources = new Map<string, string>();
 
 /**
- * Reads the code of a thread, and returns a function that starts such a thread. The code is read once, at the start of the process,
- * because an upgrade may replace the installed files before the thread is first needed.
+ * Reads the code of a thread, and returns a function that starts such a thread. The code is read once, at the
+ * start of the process, because an upgrade may replace the installed files before the thread is first needed.
  */
 export function loadThread(name: "password" | "audit", logger: Logger): () => Worker {
   // In a bundle, `__dirname` is the directory of the program.

@@ -12,10 +12,16 @@ const COPY_ALL_REMEDY =
 /** Tells the broker which applications have access from now on. */
 type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
 
-/** Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its access without a restart. */
+/**
+ * Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its
+ * access without a restart.
+ */
 export class ApplicationSecretsWatcher {
   #logins: readonly BrokerLogin[];
-  /** The fingerprint of the files at the last check, at the last successful read, and at the last logged error. */
+  /**
+   * The fingerprint of the files at the last check, at the last successful read, and at the last logged
+   * error.
+   */
   #lastCheckedFingerprint: string | undefined;
   #lastReadFingerprint: string | undefined;
   #lastLoggedFingerprint: string | undefined;

@@ -3,7 +3,11 @@ import { execFileSync } from "node:child_process";
 
 const VERSION_TIMEOUT_MS = 5000;
 
-/** Returns the version of a nats-server, or all that it prints if it names none. @throws {Error} It doesn't run. */
+/**
+ * Returns the version of a nats-server, or all that it prints if it names none.
+ *
+ * @throws {Error} It doesn't run.
+ */
 export function brokerVersion(program: string): string {
   const output = execFileSync(program, ["--version"], { encoding: "utf8", timeout: VERSION_TIMEOUT_MS });
   return /v?(\d+\.\d+\.\d+)/.exec(output)?.[1] ?? output.trim();

@@ -39,7 +39,10 @@ import { supportsRoutePools } from "./broker-version";
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "refusedClusters" | "id"> &
   Pick<BrokerRoutes, "connect" | "redial"> & {
-    /** The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker itself. */
+    /**
+     * The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker
+     * itself.
+     */
     readonly gatewayDirectLink: DirectLinkProvider | undefined;
     readonly lameDuck: NatsProxy["lameDuck"] | undefined;
     /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
@@ -231,8 +234,8 @@ function createNatsProxy(
 }
 
 /**
- * Test tools start a lone etcd with peer port 0, so that the system chooses one. A broker takes 0 for no port at all. The member list
- * keeps the 0, so the member's id doesn't depend on the choice.
+ * Test tools start a lone etcd with peer port 0, so that the system chooses one. A broker takes 0 for no port
+ * at all. The member list keeps the 0, so the member's id doesn't depend on the choice.
  */
 async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOptions> {
   const chosen = new Map<string, string>();

@@ -14,7 +14,10 @@ export function localNatsUrl(port: number): string {
   return `nats://${HOST}:${port}`;
 }
 
-/** Chooses the ports of a member's broker that nobody has set. Members that start at the same time get different ones. */
+/**
+ * Chooses the ports of a member's broker that nobody has set. Members that start at the same time get
+ * different ones.
+ */
 export class NatsPorts implements Disposable {
   readonly #reservations = new PortReservations();
   /** The chosen ports, by the name of the file that stores each for the next start. */
@@ -35,13 +38,16 @@ export class NatsPorts implements Disposable {
       ? await this.#chooseUrl("nats-port", NATS_PORTS, isEncrypted ? proxyUrl : undefined)
       : access.listenNatsUrl;
     if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // Behind the NATS proxy, a broker can announce only one address. Clients with a secret rely on learning all of them.
+    // Behind the NATS proxy, a broker can announce only one address. Clients with a secret rely on learning
+    // all of them.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
       return { ...access, natsProxyUrl: undefined };
     return { ...access, natsProxyUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
   }
 
-  /** Stores the ports for the next start, and releases their reservations. Call this once the broker listens. */
+  /**
+   * Stores the ports for the next start, and releases their reservations. Call this once the broker listens.
+   */
   commit(): void {
     for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
     this[Symbol.dispose]();

@@ -11,7 +11,10 @@ export interface PeerTrackerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
-  /** Called with false at each check while the cluster has other members, even ones that have not started yet, and with true once they are gone. */
+  /**
+   * Called with false at each check while the cluster has other members, even ones that have not started yet,
+   * and with true once they are gone.
+   */
   readonly setAlone: (isAlone: boolean) => void;
   readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;
@@ -19,12 +22,16 @@ export interface PeerTrackerDependencies {
 }
 
 const CHECK_MS = 1000;
-/** A member counts as alone after so many checks. Until then, the last other one can still learn that it was removed. */
+/**
+ * A member counts as alone after so many checks. Until then, the last other one can still learn that it was
+ * removed.
+ */
 const CHECKS_UNTIL_ALONE = 3;
 
 /**
- * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the next start. Members
- * that have all moved then find each other by their applied state, even if the file is out of date.
+ * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the
+ * next start. Members that have all moved then find each other by their applied state, even if the file is
+ * out of date.
  */
 export class PeerTracker implements Disposable {
   #stored: Identity;

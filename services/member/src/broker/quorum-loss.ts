@@ -12,7 +12,9 @@ export interface QuorumLossDependencies {
 
 const CHECK_MS = 500;
 
-/** Sends NATS clients to other members while this one has known no leader for longer than a failover takes. */
+/**
+ * Sends NATS clients to other members while this one has known no leader for longer than a failover takes.
+ */
 export function redirectClientsOnQuorumLoss(
   electionTimeoutMs: number,
   { lameDuck, status, clock, logger }: QuorumLossDependencies,
@@ -24,7 +26,8 @@ export function redirectClientsOnQuorumLoss(
     const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
     hasLogged &&= leaderlessChecks > 0;
-    // Clients move one election timeout before their streams would end, and don't wait for a witness claim that can't happen.
+    // Clients move one election timeout before their streams would end, and don't wait for a witness claim
+    // that can't happen.
     const graceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
     const clients = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
     if (clients === 0 || hasLogged) return;

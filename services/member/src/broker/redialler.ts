@@ -19,7 +19,10 @@ const CHECK_MS = 2000;
 /** The member may simply be down, so the pauses grow. */
 const PAUSES = { firstMs: CHECK_MS, maxMs: 16_000 };
 
-/** Makes the broker redial unreachable members whose peer URLs have host names. It may have given up on such a name: see `RouteList`. */
+/**
+ * Makes the broker redial unreachable members whose peer URLs have host names. It may have given up on such a
+ * name: see `RouteList`.
+ */
 export class Redialler implements Disposable {
   /** The pause before each unreached member is dialled again. */
   readonly #pauses = new Map<MemberId, { readonly backOff: BackOff; leftMs: number }>();

@@ -57,7 +57,8 @@ describe("checkAddresses", () => {
 
   it("accepts a free address, but not that of another machine", async () => {
     expect(await found("http://127.0.0.1:0")).toMatchObject({ state: "ok" });
-    expect(await found("http://192.0.2.1:2379")).toMatchObject({ state: "error" }); // reserved for documentation by RFC 5737
+    // Reserved for documentation by RFC 5737.
+    expect(await found("http://192.0.2.1:2379")).toMatchObject({ state: "error" });
   });
 });
 

@@ -7,7 +7,8 @@ import type { MemberOptions } from "../options/member-options";
 /**
  * Checks that the process can listen on each address.
  *
- * @param ownCommand Text in the command line of this member. If such a process uses the address, the member runs already, which is only a warning.
+ * @param ownCommand Text in the command line of this member. If such a process uses the address, the member
+ *   runs already, which is only a warning.
  */
 export async function checkAddresses(
   planned: readonly PlannedAddress[],
@@ -48,7 +49,11 @@ function addressInUseFinding(flag: string, url: string, ownCommand: string | und
   });
 }
 
-/** Tries to listen on the address. @returns The code of the error, or `undefined`. */
+/**
+ * Tries to listen on the address.
+ *
+ * @returns The code of the error, or `undefined`.
+ */
 async function listenProblem(url: string): Promise<string | undefined> {
   try {
     await ensureAddressesFree([url]);
@@ -60,7 +65,10 @@ async function listenProblem(url: string): Promise<string | undefined> {
   }
 }
 
-/** Warns about each address that anyone who reaches it may use. Whether the cluster has users is known only once it runs. */
+/**
+ * Warns about each address that anyone who reaches it may use. Whether the cluster has users is known only
+ * once it runs.
+ */
 export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
   return open.map(({ flag, url, audience: isFor }) =>
     isFor === "members"
@@ -82,8 +90,8 @@ class OwnAddressError extends Error {
 }
 
 /**
- * Checks that the member can listen on all its addresses, before it starts anything. Otherwise its broker could be missing, and the member
- * would join the foreign one that answers at the address.
+ * Checks that the member can listen on all its addresses, before it starts anything. Otherwise its broker
+ * could be missing, and the member would join the foreign one that answers at the address.
  *
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */

@@ -5,7 +5,11 @@ describe("checks of brokers", () => {
   const servers: Server[] = [];
   const ABSENT = "nats://127.0.0.1:1";
 
-  /** Starts a fake broker that sends `info` to each client, like nats-server. @returns Its address. */
+  /**
+   * Starts a fake broker that sends `info` to each client, like nats-server.
+   *
+   * @returns Its address.
+   */
   function fakeBroker(info: object): Promise<string> {
     return sending(
       `INFO ${JSON.stringify({ server_id: "A", version: "3.0.0", max_payload: 1048576, ...info })}`,

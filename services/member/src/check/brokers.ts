@@ -34,7 +34,10 @@ export async function checkBrokers(urls: readonly string[], tls?: BrokerTlsSetti
   );
 }
 
-/** Logs in to the brokers as the process would. A node's permissions may be limited to one id, so this tries only a subject that all nodes may use. */
+/**
+ * Logs in to the brokers as the process would. A node's permissions may be limited to one id, so this tries
+ * only a subject that all nodes may use.
+ */
 export async function checkBrokerLogin({
   service,
   brokers,

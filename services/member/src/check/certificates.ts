@@ -9,7 +9,8 @@ import { filesFinding } from "./finding";
 const DAY_MS = 86_400_000;
 
 /**
- * Checks that a certificate can be used, and that others will accept it. The files are read and validated by the same code as at startup.
+ * Checks that a certificate can be used, and that others will accept it. The files are read and validated by
+ * the same code as at startup.
  *
  * @param nowMs Milliseconds since 1970.
  */
@@ -79,8 +80,8 @@ function hostFinding(flag: string, leaf: X509Certificate, host: string): Finding
 }
 
 /**
- * Members verify each other's certificates by `trustedCa`. A gateway uses that file only for its clients' certificates, so its
- * own one may have another CA.
+ * Members verify each other's certificates by `trustedCa`. A gateway uses that file only for its clients'
+ * certificates, so its own one may have another CA.
  */
 async function handshakeFinding(
   flag: string,

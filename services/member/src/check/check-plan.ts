@@ -38,7 +38,10 @@ export interface PlannedCertificate {
   readonly files: TlsFiles;
   /** Advertised hosts, for which the certificate must be valid. */
   readonly hosts: readonly string[];
-  /** The TLS roles in which the certificate is presented to other members, who verify it with the same files. Empty if it is for clients. */
+  /**
+   * The TLS roles in which the certificate is presented to other members, who verify it with the same files.
+   * Empty if it is for clients.
+   */
   readonly peerRoles: readonly ("client" | "server")[];
   /** Names that the other members demand, if they have the same flags as this one. */
   readonly allowedNames?: AllowedNames;

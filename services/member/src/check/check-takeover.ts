@@ -14,7 +14,11 @@ import { takeoverRefusals } from "../takeover/left-by-etcd";
 import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
 import { INCOMPLETE_REASON, checkPreparedData, type PreparedVerdict } from "../takeover/prepared-record";
 
-/** The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves a margin for slower machines. */
+/**
+ * The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the
+ * next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in
+ * tests/performance/RESULTS.md. That leaves a margin for slower machines.
+ */
 const SWITCH_SECONDS = 4;
 const BYTES_PER_SECOND = 60 * 1024 * 1024;
 const ROWS_PER_SECOND = 50_000;
@@ -32,7 +36,10 @@ interface ConversionCost {
   readonly seconds: number;
 }
 
-/** Checks whether a member with these options could take over the etcd on this machine, and what that would cost. Changes nothing. Checks of the machine and the addresses are reported only if they fail. */
+/**
+ * Checks whether a member with these options could take over the etcd on this machine, and what that would
+ * cost. Changes nothing. Checks of the machine and the addresses are reported only if they fail.
+ */
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
   const plan = memberCheckPlan(options);
   const { findings, isRunning } = await checkDirectory(options);
@@ -40,7 +47,8 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
-  // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free port for the broker.
+  // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free
+  // port for the broker.
   const mustBeFree = plan.listens.filter(({ flag, url }) =>
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
@@ -112,7 +120,9 @@ function etcdDataFindings(
   ];
 }
 
-/** Estimates the cost of converting the whole database. It is an upper bound, because free pages count too. */
+/**
+ * Estimates the cost of converting the whole database. It is an upper bound, because free pages count too.
+ */
 function estimateCost({ reader: { meta }, history, revision }: EtcdStore): ConversionCost {
   let rows = 0;
   let sampled = 0;

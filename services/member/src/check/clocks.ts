@@ -5,8 +5,8 @@ import { RESPONSE_TIMEOUT_MS } from "./finding";
 const OFFSET_MS_MAX = 2000;
 
 /**
- * Compares this machine's clock with the dates in the responses of other members' gateways. A wrong clock affects only certificates,
- * JSON Web Tokens and logs. Leases and elections use monotonic time.
+ * Compares this machine's clock with the dates in the responses of other members' gateways. A wrong clock
+ * affects only certificates, JSON Web Tokens and logs. Leases and elections use monotonic time.
  *
  * @param urls Client URLs of the running members. Those with https are left out.
  */

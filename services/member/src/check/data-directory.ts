@@ -71,7 +71,8 @@ export function checkWritable(dir: string): Finding[] {
 }
 
 /**
- * Reports whether the directory's `member/` was replaced or removed. `undefined` if the next start continues with the data of the last one.
+ * Reports whether the directory's `member/` was replaced or removed. `undefined` if the next start continues
+ * with the data of the last one.
  *
  * @returns `undefined` if the next start goes on with the data of the last one.
  */
@@ -125,7 +126,10 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
   }
 }
 
-/** An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index. */
+/**
+ * An operator with several old copies needs the end of each log: the best copy has the highest term, then the
+ * highest index.
+ */
 function describeLogEnd(nodeDir: string): string {
   const end = readAnchor(nodeDir)?.last;
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;

@@ -8,7 +8,10 @@ export interface ListeningProcess {
 
 const TCP_STATE_LISTEN = "0A";
 
-/** Returns the process that listens on a TCP port. Works only on Linux, and only for processes that this user may inspect. */
+/**
+ * Returns the process that listens on a TCP port. Works only on Linux, and only for processes that this user
+ * may inspect.
+ */
 export function findListeningProcess(port: number): ListeningProcess | undefined {
   try {
     const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => inodesOf(table, port)));
@@ -21,7 +24,10 @@ export function findListeningProcess(port: number): ListeningProcess | undefined
   return undefined;
 }
 
-/** Reads /proc/net/tcp. Columns: slot, local address (HEX_IP:HEX_PORT), remote address, state, …, and the inode as the tenth. */
+/**
+ * Reads /proc/net/tcp. Columns: slot, local address (HEX_IP:HEX_PORT), remote address, state, …, and the
+ * inode as the tenth.
+ */
 function inodesOf(table: string, port: number): string[] {
   const portSuffix = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
   return readFileSync(table, "utf8")

@@ -24,8 +24,8 @@ const UNREACHABLE_CODES = new Set([
 ]);
 
 /**
- * Connects to the other members as this member will do. None of them needs to run: in a new cluster, the members start one after the
- * other.
+ * Connects to the other members as this member will do. None of them needs to run: in a new cluster, the
+ * members start one after the other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
   const fileFindings = checkPeerFiles({ urls, options });
@@ -57,7 +57,11 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   });
 }
 
-/** Reads the files for connections to the other members. @returns Only failures. */
+/**
+ * Reads the files for connections to the other members.
+ *
+ * @returns Only failures.
+ */
 export function checkPeerFiles({ urls, options }: PlannedPeers): Finding[] {
   try {
     if (reasonForRelay(options, urls) === undefined) reasonForRelayInFiles(options);

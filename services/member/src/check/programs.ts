@@ -64,7 +64,11 @@ export function checkEngine(load: () => unknown = loadEngine): Finding {
 /** Enough for the files of two databases, and for clients, which need a connection each. */
 const FILES_MIN = 4096;
 
-/** Checks how many files and connections a process may open. @param path Linux's list of limits. */
+/**
+ * Checks how many files and connections a process may open.
+ *
+ * @param path Linux's list of limits.
+ */
 export function checkOpenFiles(path = "/proc/self/limits"): Finding {
   const limit = existsSync(path)
     ? /^Max open files\s+(\S+)/m.exec(readFileSync(path, "utf8"))?.[1]

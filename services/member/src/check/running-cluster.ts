@@ -3,7 +3,9 @@ import { fetchBrokerInfo } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 
-/** Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer. */
+/**
+ * Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer.
+ */
 export async function runningMembers({ cluster }: Pick<CheckPlan, "cluster">): Promise<readonly Member[]> {
   const responses = await Promise.allSettled(
     cluster.natsUrl.map((url) => fetchBrokerInfo(url, RESPONSE_TIMEOUT_MS)),

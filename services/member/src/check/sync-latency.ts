@@ -10,7 +10,11 @@ const SYNCS_MAX = 500;
 /** A slower disk delays heartbeats and causes elections. etcd's documentation has the same limit. */
 const P99_MS_MAX = 10;
 
-/** Measures the sync latency of the data directory's disk. @param durationMs Longest time for the measurement, in milliseconds. */
+/**
+ * Measures the sync latency of the data directory's disk.
+ *
+ * @param durationMs Longest time for the measurement, in milliseconds.
+ */
 export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
   const path = join(inspectFileSystem(dataDir).path, `.quorate-check-${process.pid}`);
   try {

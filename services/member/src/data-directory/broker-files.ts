@@ -15,7 +15,8 @@ import { parseClusterName } from "@quorate/protocol";
 
 /** Users of a member's own broker. They get new secrets at each start. */
 const LOGINS: readonly PlannedLogin[] = [
-  // The member itself. It gets permissions for any member id, because a joining member doesn't know its id yet.
+  // The member itself. It gets permissions for any member id, because a joining member doesn't know its id
+  // yet.
   { name: "member", roles: ["node", "gateway", "fanout", "client"], member: "*" },
   // For `quorate --broker-credentials`, for users who may read this directory.
   { name: "admin", roles: ["admin"] },
@@ -31,11 +32,18 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 export interface ApplicationAccess {
   /** The applications with a secret. With this list, all applications need one. */
   readonly applications?: readonly BrokerLogin[] | undefined;
-  /** The password with which the NATS proxy logs in anonymous clients. Without a proxy, everybody needs a secret. */
+  /**
+   * The password with which the NATS proxy logs in anonymous clients. Without a proxy, everybody needs a
+   * secret.
+   */
   readonly anonymousPassword?: string | undefined;
 }
 
-/** Writes the configuration of this member's broker, at each start. @returns Its path. */
+/**
+ * Writes the configuration of this member's broker, at each start.
+ *
+ * @returns Its path.
+ */
 export function writeBrokerConfig(
   dataDir: string,
   plan: BrokerPlan & { readonly cluster?: string; readonly routes: RoutesPlan },

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 
 /**
- * etcd refuses a data directory that has an entry of this name, which its former proxy mode used. It looks for the name before it opens
- * any file, so a refused start changes nothing.
+ * etcd refuses a data directory that has an entry of this name, which its former proxy mode used. It looks
+ * for the name before it opens any file, so a refused start changes nothing.
  */
 const FENCE_FILE = "proxy";
 
@@ -16,7 +16,11 @@ A file member/snap/db here is out of date, and is no backup. Use "etcdctl snapsh
 Delete this file only to go back to etcd on purpose, while Quorate is stopped.
 `;
 
-/** Keeps etcd from starting in the directory. `kubeadm upgrade` can put etcd back there. @throws The file can't be made. */
+/**
+ * Keeps etcd from starting in the directory. `kubeadm upgrade` can put etcd back there.
+ *
+ * @throws The file can't be made.
+ */
 export function fenceOffEtcd(directory: string): void {
   const path = join(directory, FENCE_FILE);
   if (existsSync(path)) return;
@@ -25,7 +29,10 @@ export function fenceOffEtcd(directory: string): void {
   syncDirectory(directory);
 }
 
-/** Whether etcd is kept from starting here. It is false after a rollback to etcd, whose database is then current again. */
+/**
+ * Whether etcd is kept from starting here. It is false after a rollback to etcd, whose database is then
+ * current again.
+ */
 export function isEtcdFencedOff(directory: string): boolean {
   return existsSync(join(directory, FENCE_FILE));
 }

@@ -13,7 +13,8 @@ export async function loadFileLocks(): Promise<void> {
 }
 
 /**
- * Locks a file as etcd locks its database. The lock ends with the process at the latest, and counts in all containers.
+ * Locks a file as etcd locks its database. The lock ends with the process at the latest, and counts in all
+ * containers.
  *
  * @param kind A file that is locked exclusively is created if it is missing.
  * @returns `undefined` if another process has the lock.

@@ -1,10 +1,17 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { readFileSync, statSync } from "node:fs";
 
-/** "1: FLOCK  ADVISORY  WRITE 1234 fe:00:131081 0 EOF": process, device (major and minor number in hexadecimal) and inode. */
+/**
+ * "1: FLOCK ADVISORY WRITE 1234 fe:00:131081 0 EOF": process, device (major and minor number in hexadecimal)
+ * and inode.
+ */
 const FILE_LOCK = /\b(?:FLOCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+):([0-9a-f]+):(\d+)\s/;
 
-/** Returns the id of a process that has locked `path`, as etcd and RocksDB do with their databases. Also returns `undefined` if the platform doesn't tell. Then only the ports in use keep two programs from running on one directory. */
+/**
+ * Returns the id of a process that has locked `path`, as etcd and RocksDB do with their databases. Also
+ * returns `undefined` if the platform doesn't tell. Then only the ports in use keep two programs from running
+ * on one directory.
+ */
 export function lockHolder(path: string): number | undefined {
   try {
     const { ino, dev } = statSync(path, { bigint: true });

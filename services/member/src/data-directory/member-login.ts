@@ -12,14 +12,17 @@ export interface MemberLogin {
   readonly brokerCredentials?: string;
 }
 
-/** Users of a member's broker: "admin" may do all that commands do, and "backup" reads the state of members. */
+/**
+ * Users of a member's broker: "admin" may do all that commands do, and "backup" reads the state of members.
+ */
 export type MemberUser = "admin" | "backup";
 
 /** The data directory of the systemd unit. */
 const SERVICE_DATA_DIR = "/var/lib/quorate/member";
 
 /**
- * Finds the secret for a broker on this machine: in the data directories that members have by default, if this user may read them.
+ * Finds the secret for a broker on this machine: in the data directories that members have by default, if
+ * this user may read them.
  *
  * @param directories The directories to look into.
  */
@@ -46,7 +49,8 @@ export function defaultDirectories(): string[] {
  * Finds the broker and a user's secret in the data directory of a `quorate member`.
  *
  * @param address "inner": that of the broker itself, which needs no certificate.
- * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the files.
+ * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the
+ *   files.
  */
 export function memberLogin(
   directory: string,

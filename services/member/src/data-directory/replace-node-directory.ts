@@ -5,7 +5,10 @@ import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/
 import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/** Replaces `member/` with an initial member's staged data. An initial member that is killed before the rename is like one that has lost its disk. */
+/**
+ * Replaces `member/` with an initial member's staged data. An initial member that is killed before the rename
+ * is like one that has lost its disk.
+ */
 export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
   const dataDir = dirname(nodeDir);
   if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))

@@ -34,13 +34,20 @@ export function parseSideReport(name: string): SideReport | undefined {
   return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(orderedAt) };
 }
 
-/** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
+/**
+ * The reverse of `brokerClusterOf`.
+ *
+ * @returns `undefined` if no member names its broker like this.
+ */
 export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
   const cluster = BROKER_CLUSTER.exec(brokerCluster)?.[1];
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
-/** What a member encodes in its broker's server name. That name is all that a broker reveals to a peer that it rejects. */
+/**
+ * What a member encodes in its broker's server name. That name is all that a broker reveals to a peer that it
+ * rejects.
+ */
 export interface ServerNameFields {
   readonly member: string;
   /** The clusters that the member's cluster replaces. */
@@ -65,7 +72,11 @@ export function parseServerName(serverName: string): ServerNameFields {
   };
 }
 
-/** Encodes the ancestors for the server name. The first part has their ids. The second part, in version 1, has their nonces (`mark`) and forks, with 0 for what is unknown. The time of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last. */
+/**
+ * Encodes the ancestors for the server name. The first part has their ids. The second part, in version 1, has
+ * their nonces (`mark`) and forks, with 0 for what is unknown. The time of the recovery, a 1 for a failover,
+ * a 1 for a recovery in place, and the next revision come last.
+ */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
   const details = ancestors.map(

@@ -30,7 +30,11 @@ const PAUSE_MS = 200;
 /** A member that keeps a less preferred name for this long has already taken over, and can't change it. */
 const NAME_FINAL_AFTER_MS = 3000;
 
-/** Brings the members of a takeover under one cluster name. The members of an etcd may have different tokens, but only brokers with the same name connect. So all adopt the name that sorts first. This only connects them: the final name is decided by their ballot. */
+/**
+ * Brings the members of a takeover under one cluster name. The members of an etcd may have different tokens,
+ * but only brokers with the same name connect. So all adopt the name that sorts first. This only connects
+ * them: the final name is decided by their ballot.
+ */
 export class ClusterNameNegotiation implements Disposable {
   /** The cluster names of peers that differ from this member's, by peer URL. */
   readonly #otherNames = new Map<string, { readonly cluster: string; readonly since: number }>();
@@ -82,7 +86,10 @@ export class ClusterNameNegotiation implements Disposable {
   }
 }
 
-/** Orders cluster names alphabetically. The default comes last, because members that joined etcd later often have no token. */
+/**
+ * Orders cluster names alphabetically. The default comes last, because members that joined etcd later often
+ * have no token.
+ */
 function comesFirst(name: string, other: string): boolean {
   const unnamed = MEMBER_OPTIONS.initialClusterToken.default;
   return name !== unnamed && (other === unnamed || name < other);

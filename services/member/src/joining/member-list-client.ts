@@ -26,7 +26,10 @@ export class MemberListClient {
     this.#subjects = new Subjects(cluster);
   }
 
-  /** Returns the member list, or `undefined` if no majority confirms it. While no gateway runs, it returns at once. */
+  /**
+   * Returns the member list, or `undefined` if no majority confirms it. While no gateway runs, it returns at
+   * once.
+   */
   async confirmedMembers(): Promise<MemberList | undefined> {
     const { cluster, transport } = this;
     if ((await this.#request(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
@@ -46,7 +49,10 @@ export class MemberListClient {
     return queryMemberReports({ transport: this.transport, subjects: this.#subjects }, known);
   }
 
-  /** Gets the member list from the leader instead of a gateway. That is needed while authentication is on, because a member has no user. */
+  /**
+   * Gets the member list from the leader instead of a gateway. That is needed while authentication is on,
+   * because a member has no user.
+   */
   async #leaderStatus(): Promise<NodeStatus | undefined> {
     const notice = await this.#request(this.#subjects.leader);
     const leader = notice && decodeLeaderNotice(notice).leader;

@@ -5,7 +5,10 @@ import { brokerClusterOf } from "../joining/broker-names";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
 
-/** How long a starting member waits to be dialled. The brokers of members that joined later dial the initial members every second. */
+/**
+ * How long a starting member waits to be dialled. The brokers of members that joined later dial the initial
+ * members every second.
+ */
 const CALL_WAIT_MS = 1500;
 
 /** Returns the flags of the member's raft-node, and what its broker adds to them. */

@@ -83,7 +83,10 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/** Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data directory in the layout of etcd. */
+/**
+ * Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data directory
+ * in the layout of etcd.
+ */
 export class MemberHost extends NodeHost implements RunningMemberHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
@@ -92,14 +95,20 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   #serverInfoProber: ServerInfoProber;
   #isSettled = false;
   #hasWarned = false;
-  /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data directory later. */
+  /**
+   * Device and inode of the broker's credentials file. They change if a volume is mounted over the data
+   * directory later.
+   */
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
   #callerListener: ClusterNameListener | undefined;
   #etcd: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
-  /** The last measurement of this member's data, and the connection on which it is reported while they are retired. */
+  /**
+   * The last measurement of this member's data, and the connection on which it is reported while they are
+   * retired.
+   */
   #ownData: QueryResponses["ownData"] | undefined;
   #retiredDataTransport: Transport | undefined;
 
@@ -363,12 +372,17 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     return configuredDataDir(this.memberOptions);
   }
 
-  /** The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled. */
+  /**
+   * The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled.
+   */
   get #detectedNodeDir(): string {
     return join(resolveMemberDirectory(this.#root), "member");
   }
 
-  /** Returns the work with which a start begins. In the middle of a recovery in place the files have two cluster ids, and settling would mistake that for a replaced directory. */
+  /**
+   * Returns the work with which a start begins. In the middle of a recovery in place the files have two
+   * cluster ids, and settling would mistake that for a replaced directory.
+   */
   #firstWork(): UnfinishedWork {
     const nodeDir = this.#detectedNodeDir;
     return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceIntent(nodeDir)
@@ -384,7 +398,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     return new Subjects(parseClusterName(this.memberOptions.cluster));
   }
 
-  /** Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
+  /**
+   * Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options
+   * again, because some depend on the data.
+   */
   async #settle(): Promise<void> {
     const { logger, parse } = this.dependencies;
     await settleDirectory({ ...this.memberOptions, directory: this.#root }, { logger });
@@ -456,7 +473,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       roles: [role],
       user: login,
     });
-    // Every member may publish there, whatever its id. Without this check, a wrong user or token would wait for ever.
+    // Every member may publish there, whatever its id. Without this check, a wrong user or token would wait
+    // for ever.
     const probe = this.#subjects.bootstrap(0n);
     const needs = { publish: [probe], subscribe: [], probes: [probe] };
     return connectWithRetry(

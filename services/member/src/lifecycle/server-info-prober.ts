@@ -9,21 +9,33 @@ import { advertisedPeerUrls } from "../options/initial-member-check";
 
 type ProbeResults = QueryResponses["serverInfos"];
 
-/** The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a check. */
+/**
+ * The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a
+ * check.
+ */
 const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   start: 700,
   check: 700,
   find: 2000,
   join: 2000,
 };
-/** A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer to send its server info. */
+/**
+ * A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer
+ * to send its server info.
+ */
 const GRACE_MS = 5000;
 const REFRESH_MS = 1000;
-/** A connected member is probed again after this time. Open connections don't show that new ones would fail, as with an expired certificate, or that a proxy sends new ones to another cluster. */
+/**
+ * A connected member is probed again after this time. Open connections don't show that new ones would fail,
+ * as with an expired certificate, or that a proxy sends new ones to another cluster.
+ */
 const REUSE_MS = 5 * 60_000;
 const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 
-/** Probes the brokers at peer URLs for their server info (NATS INFO). Only real peers count: their certificates are checked as for any connection between members. */
+/**
+ * Probes the brokers at peer URLs for their server info (NATS INFO). Only real peers count: their
+ * certificates are checked as for any connection between members.
+ */
 export class ServerInfoProber {
   #last: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
   /** The server info of connected members, each with the IP addresses that its URL had at that time. */
@@ -66,10 +78,13 @@ export class ServerInfoProber {
   }
 
   /**
-   * Probes like a check, but reuses the last server info of a connected member, which saves both sides a TLS handshake. An open connection outlives a change in DNS. So a name with new addresses is probed again: a recovered cluster may have taken it over.
+   * Probes like a check, but reuses the last server info of a connected member, which saves both sides a TLS
+   * handshake. An open connection outlives a change in DNS. So a name with new addresses is probed again: a
+   * recovered cluster may have taken it over.
    *
    * @param connected The peer URLs of the members that have just responded over the open connections.
-   * @param brokerCluster The cluster name of this member's broker. Server info with another name is never reused.
+   * @param brokerCluster The cluster name of this member's broker. Server info with another name is never
+   *   reused.
    */
   async probeUnlessConnected(
     urls: readonly string[],
@@ -100,7 +115,10 @@ export class ServerInfoProber {
     new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, GRACE_MS);
   }
 
-  /** Probes like a check, but only the first call waits. Later calls return the last results, and refresh them in the background. So a peer whose machine is off doesn't slow down a member that polls. */
+  /**
+   * Probes like a check, but only the first call waits. Later calls return the last results, and refresh them
+   * in the background. So a peer whose machine is off doesn't slow down a member that polls.
+   */
   async probeCached(urls: readonly string[]): Promise<ProbeResults> {
     const last = this.#last;
     const nextAt = (): number => this.clock.now() + REFRESH_MS;
@@ -151,8 +169,9 @@ async function probePeer(
   const readInfo = (): ReturnType<ServerInfoReader["read"]> =>
     reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const first = await readInfo();
-  // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
-  // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
+  // A connection that closes without a byte means a refused certificate, or a member that has just exited. A
+  // second try tells them apart. The third cause, a broker that doesn't listen yet, is ruled out at the other
+  // end: see `PeerRelay.accept`.
   const serverInfo =
     purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
   const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isPermanent: true });

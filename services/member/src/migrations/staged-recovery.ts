@@ -1,7 +1,10 @@
 import { parseHexId } from "@quorate/base";
 import { ANY_MARK, type Lineage } from "@quorate/lineage";
 
-/** Builds the lineage for a recovery intent of the first builds with `quorate recover`. They staged the new data without a record, and their intent names the replaced clusters only by id. */
+/**
+ * Builds the lineage for a recovery intent of the first builds with `quorate recover`. They staged the new
+ * data without a record, and their intent names the replaced clusters only by id.
+ */
 export function lineageOfOldIntent(intent: {
   readonly clusterId: string;
   readonly formerIds: readonly string[];

@@ -8,8 +8,8 @@ const LOGIN_VARIABLES = [
 ];
 
 /**
- * Removes the variables from a member's environment that client commands such as `quorate get` use. A shell that exports them
- * must not keep a member from starting its own broker.
+ * Removes the variables from a member's environment that client commands such as `quorate get` use. A shell
+ * that exports them must not keep a member from starting its own broker.
  */
 export function withoutClientVariables(
   argv: readonly string[],

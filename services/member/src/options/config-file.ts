@@ -134,7 +134,10 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
   });
 }
 
-/** Guesses the flag that an unknown name in a security group means. People write the names of flags there, with or without `peer-`. */
+/**
+ * Guesses the flag that an unknown name in a security group means. People write the names of flags there,
+ * with or without `peer-`.
+ */
 function guessFlag(group: string, name: string): string {
   const side = group.includes("peer") ? "peer" : "client";
   const flags = new Map(Object.entries(GROUPS[`${side}-transport-security`]!));
@@ -158,7 +161,9 @@ function formatSetting(name: string, setting: Exclude<Setting, Settings>): strin
     .join(",");
 }
 
-/** Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false. */
+/**
+ * Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false.
+ */
 function formatSingleValue(name: string, { value, text }: SingleValue): string {
   const kind = etcdFlag(name)?.value;
   // The retention is a text only because it may also be a duration.

@@ -17,12 +17,15 @@ export interface DnsResponses {
   readonly addresses: Readonly<Record<string, readonly string[]>>;
 }
 
-/** @param services Names with SRV records. @param hosts Further hosts whose addresses are needed. */
+/**
+ * @param services Names with SRV records.
+ * @param hosts Further hosts whose addresses are needed.
+ */
 export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsResponses;
 
 /**
- * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose address is that of its
- * peer URL. The others are named by their addresses until they tell their names.
+ * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose
+ * address is that of its peer URL. The others are named by their addresses until they tell their names.
  *
  * @returns A value for `--initial-cluster`.
  * @throws {ConfigurationError} There are no records, or none for this member.

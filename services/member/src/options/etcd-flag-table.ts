@@ -1,13 +1,15 @@
 /**
- * How etcd reads the value of a flag. A switch never takes the next argument as its value; all other flags do. An empty text is the
- * same as no flag.
+ * How etcd reads the value of a flag. A switch never takes the next argument as its value; all other flags
+ * do. An empty text is the same as no flag.
  */
 export type FlagKind = "switch" | "text" | "integer" | "duration";
 
 export type FlagEffect =
   /** The member has an option of the same name, or the one that `as` names. */
   | { readonly kind: "works"; readonly as?: string; readonly note: string }
-  /** The member starts, and logs a warning with the reason, unless a switch asks for what always applies here. */
+  /**
+   * The member starts, and logs a warning with the reason, unless a switch asks for what always applies here.
+   */
   | { readonly kind: "ignored"; readonly why: string; readonly always: boolean }
   /** The member doesn't start, because it would do something else than its user expects. */
   | {
@@ -56,8 +58,8 @@ const ZERO_IS_DEFAULT = "0 means the default.";
 const OBSOLETE = "it has no effect in etcd either";
 
 /**
- * All flags of etcd 3.4 to 3.7 and their effect here, in the groups of `etcd --help`. Many had the prefix `experimental-` in some
- * versions; they stand here without it, and both spellings are taken.
+ * All flags of etcd 3.4 to 3.7 and their effect here, in the groups of `etcd --help`. Many had the prefix
+ * `experimental-` in some versions; they stand here without it, and both spellings are taken.
  */
 export const ETCD_FLAGS = {
   Member: {

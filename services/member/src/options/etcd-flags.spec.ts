@@ -21,7 +21,8 @@ describe("parseEtcdFlags", () => {
       ["--client-cert-auth", "--name", "a"],
       ["--client-cert-auth", "--name=a"],
     ],
-    // As in etcd, a switch leaves the next word alone, whatever it is. The parser of the options refuses that word.
+    // As in etcd, a switch leaves the next word alone, whatever it is. The parser of the options refuses that
+    // word.
     [
       ["--initial-corrupt-check", "a"],
       ["--initial-corrupt-check=true", "a"],

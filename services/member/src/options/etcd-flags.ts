@@ -28,7 +28,10 @@ export interface ParsedFlags {
   readonly warnings: readonly string[];
 }
 
-/** Numbers that have a smaller range here than in etcd. A value outside is raised or lowered to the next one that is possible. */
+/**
+ * Numbers that have a smaller range here than in etcd. A value outside is raised or lowered to the next one
+ * that is possible.
+ */
 const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   "election-timeout": [100, Infinity],
   "max-learners": [0, 64],
@@ -37,7 +40,9 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   "snapshot-catchup-entries": [1, 100_000_000],
 };
 
-/** etcd takes its default in place of a smaller number. Generated configuration files have 0 for "not set". */
+/**
+ * etcd takes its default in place of a smaller number. Generated configuration files have 0 for "not set".
+ */
 const DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
   "auth-token-ttl": 1,
   "bcrypt-cost": 4,
@@ -71,8 +76,8 @@ export function withoutExperimentalPrefix(name: string): string {
 }
 
 /**
- * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or `--name=value`. A switch never takes the
- * next argument as its value, and any other flag always does.
+ * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or
+ * `--name=value`. A switch never takes the next argument as its value, and any other flag always does.
  *
  * @returns `rest` has the arguments that are for the parser of the member's options alone, such as `--help`.
  */
@@ -111,7 +116,8 @@ function takesNoValue(name: string, next: string, switches: ReadonlySet<string>)
  * Returns etcd's variables (`ETCD_LISTEN_CLIENT_URLS`) as flags. An empty one counts as unset.
  *
  * @param isFlag Says whether a member has a flag of this name.
- * @returns `unknown` has the names of variables that are no flags. Kubernetes makes some for a Service with the name etcd.
+ * @returns `unknown` has the names of variables that are no flags. Kubernetes makes some for a Service with
+ *   the name etcd.
  */
 export function flagsOfEnvironment(
   env: Environment,
@@ -129,7 +135,8 @@ export function flagsOfEnvironment(
 }
 
 /**
- * Translates flags of etcd into options of a member. Leaves out those that have no effect here, with a warning.
+ * Translates flags of etcd into options of a member. Leaves out those that have no effect here, with a
+ * warning.
  *
  * @throws {ConfigurationError} lists all flags that can't be fulfilled or have an invalid value.
  */

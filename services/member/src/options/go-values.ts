@@ -13,8 +13,8 @@ export function goBoolean(text: string): boolean | undefined {
 }
 
 /**
- * Reads `10`, `+10`, `1_000`, `0x1f`, `0b11`, `0o17` and `017`, which is octal, too. A number beyond the exact integers of JavaScript is
- * lowered to the last one.
+ * Reads `10`, `+10`, `1_000`, `0x1f`, `0b11`, `0o17` and `017`, which is octal, too. A number beyond the
+ * exact integers of JavaScript is lowered to the last one.
  */
 export function goInteger(text: string): number | undefined {
   const [, sign = "", digits = ""] = /^([+-]?)(\w+)$/.exec(text) ?? [];

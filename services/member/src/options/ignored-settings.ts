@@ -1,4 +1,9 @@
-/** Like etcd, a member ignores flags and variables when it has a configuration file, and settings whose names it doesn't know. If such a setting is for security, the member would admit more than its operator expects. So it starts only if the setting asks for nothing that isn't in force anyway. Many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`. */
+/**
+ * Like etcd, a member ignores flags and variables when it has a configuration file, and settings whose names
+ * it doesn't know. If such a setting is for security, the member would admit more than its operator expects.
+ * So it starts only if the setting asks for nothing that isn't in force anyway. Many files repeat a
+ * restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
+ */
 import { resolve } from "node:path";
 import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
 import { ETCD_FLAGS, etcdFlag } from "./etcd-flag-table";

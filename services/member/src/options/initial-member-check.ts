@@ -41,8 +41,9 @@ export function advertisedPeerUrls(
 }
 
 /**
- * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than `--initial-advertise-peer-urls`:
- * etcd accepts that if both have the same address. The others know the member by these URLs.
+ * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than
+ * `--initial-advertise-peer-urls`: etcd accepts that if both have the same address. The others know the
+ * member by these URLs.
  */
 export function initialPeerUrls({
   name,

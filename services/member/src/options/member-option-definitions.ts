@@ -16,7 +16,10 @@ import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
 
 const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
-/** The options of `quorate member`. Those of etcd have its names. What a service lists in its `…_SETTINGS` needs no entry here. */
+/**
+ * The options of `quorate member`. Those of etcd have its names. What a service lists in its `…_SETTINGS`
+ * needs no entry here.
+ */
 export const MEMBER_OPTIONS = {
   name: {
     schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),

@@ -78,7 +78,10 @@ const parse = defineOptions({
 
 export type MemberOptions = ReturnType<typeof parse> &
   NatsAccess & {
-    /** Name of the cluster in subjects and on the brokers: the stored one, or else the one derived from `initialClusterToken`. */
+    /**
+     * Name of the cluster in subjects and on the brokers: the stored one, or else the one derived from
+     * `initialClusterToken`.
+     */
     readonly cluster: string;
     /** The name that `initialClusterToken` stands for, if it was given. */
     readonly givenCluster: string | undefined;
@@ -107,7 +110,10 @@ const SWITCHES = new Set(
     .map(([name]) => flagName(name)),
 );
 
-/** Variables that still apply with a configuration file, unless the file sets the option. Pods of two builds share a file during an upgrade, but each has its own variables. */
+/**
+ * Variables that still apply with a configuration file, unless the file sets the option. Pods of two builds
+ * share a file during an upgrade, but each has its own variables.
+ */
 const VARIABLES_KEPT_WITH_FILE = [
   "QUORATE_AUTO_HEAL",
   "QUORATE_BROKER_WAIT_MS",
@@ -124,8 +130,8 @@ function isFlag(name: string): boolean {
 }
 
 /**
- * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*` variables and `ETCD_*`
- * variables, in this order of precedence.
+ * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*`
+ * variables and `ETCD_*` variables, in this order of precedence.
  *
  * @param keepFlag Filters the flags, so that a check can continue past those that are refused.
  * @throws {ConfigurationError} Options are invalid.
@@ -147,7 +153,8 @@ export function parseMemberOptions(
         allowed: "is no flag. Give a switch its value with =, as in --switch=false",
       },
     ]);
-  // --cluster is the services' name. It has no variable here, because QUORATE_CLUSTER may be meant for the client commands.
+  // --cluster is the services' name. It has no variable here, because QUORATE_CLUSTER may be meant for the
+  // client commands.
   const commandLineFlags = commandLine.given
     .filter(({ name }) => name !== "config-file")
     .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
@@ -262,7 +269,10 @@ function discoveredInitialMembers(options: ReturnType<typeof parse>): string | u
   return discoverInitialCluster({ domain, service, name, advertisedPeerUrls });
 }
 
-/** Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that clients see. */
+/**
+ * Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that
+ * clients see.
+ */
 function unusedCertificates(options: ReturnType<typeof parse>): string[] {
   const warnings: string[] = [];
   if (options.peerAutoTls && options.peerCertFile !== undefined)

@@ -28,13 +28,19 @@ export function needsClientCertificates(
   return settings.clientCertAuth || settings.trustedCaFile !== undefined;
 }
 
-/** Returns whether every user of the machine gets in at the client URLs. The directory of a unix socket may keep them out. */
+/**
+ * Returns whether every user of the machine gets in at the client URLs. The directory of a unix socket may
+ * keep them out.
+ */
 export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
   const urls = [...settings.listenClientUrls, ...(settings.listenClientHttpUrls ?? [])];
   return !needsClientCertificates(settings) && urls.some((url) => socketPathOf(url) === undefined);
 }
 
-/** Decides who may use the broker. It is as restricted as the client port, unless the operator has given an unencrypted address for it. */
+/**
+ * Decides who may use the broker. It is as restricted as the client port, unless the operator has given an
+ * unencrypted address for it.
+ */
 export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   const { listenNatsUrl: configuredUrl, natsClients } = settings;
   const needsCertificates = needsClientCertificates(settings);
@@ -66,7 +72,10 @@ export interface NatsWeakness {
   readonly remedy: string;
 }
 
-/** Lists the ways in which the broker is less protected than the client port. They count on loopback addresses too: every user of the machine reaches those. */
+/**
+ * Lists the ways in which the broker is less protected than the client port. They count on loopback addresses
+ * too: every user of the machine reaches those.
+ */
 export function natsWeaknesses(options: NatsAccess & NatsAccessSettings): NatsWeakness[] {
   const { natsProxyUrl: url, natsAdmits } = options;
   if (url === undefined || natsAdmits === "with-secret") return [];

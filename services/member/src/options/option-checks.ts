@@ -18,7 +18,11 @@ const RESTRICTIONS = [
   "peerCertAllowedHostname",
 ] as const;
 
-/** Checks the flags for TLS between members. @returns A sentence for each broken rule. */
+/**
+ * Checks the flags for TLS between members.
+ *
+ * @returns A sentence for each broken rule.
+ */
 export function checkPeerTls(options: PeerTlsOptions): string[] {
   const given = listSetFlags(options, RESTRICTIONS);
   const why = given === "" ? undefined : whyNoCertificateIsChecked(options);

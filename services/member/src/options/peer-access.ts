@@ -1,7 +1,10 @@
 /**
- * Anyone who can connect at a peer URL can read and change all keys. A member always has one, by default `http://localhost:2380`, which every user of the machine reaches. So a member that is alone in its cluster refuses all peers there, until it has another member.
+ * Anyone who can connect at a peer URL can read and change all keys. A member always has one, by default
+ * `http://localhost:2380`, which every user of the machine reaches. So a member that is alone in its cluster
+ * refuses all peers there, until it has another member.
  *
- * Not every lone member does that. One that has lost its data may wrongly think that it is alone, and only incoming connections from the others can correct that.
+ * Not every lone member does that. One that has lost its data may wrongly think that it is alone, and only
+ * incoming connections from the others can correct that.
  */
 import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
 import { isLocalUrl, socketPathOf } from "@quorate/options";
@@ -19,7 +22,10 @@ export function locksPeerUrlsWhileAlone(options: PeerAccessSettings): boolean {
   return isUnwanted && !options.autoHeal && isOpenOnlyLocally(options);
 }
 
-/** Returns a problem if the flags would open the default peer port to local users whom the client URLs refuse, or may refuse once authentication is on. */
+/**
+ * Returns a problem if the flags would open the default peer port to local users whom the client URLs refuse,
+ * or may refuse once authentication is on.
+ */
 export function checkPeerAccess(options: PeerAccessSettings): string[] {
   if (options.namesPeerUrls || !options.autoHeal || !isOpenOnlyLocally(options)) return [];
   return [

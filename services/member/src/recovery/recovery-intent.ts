@@ -1,5 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-/** A recovery from a copy that can't be continued in place: a backup, quarantined data, or a log that has lost its end. The new data are restored beside those in use, and then swapped for them. */
+/**
+ * A recovery from a copy that can't be continued in place: a backup, quarantined data, or a log that has lost
+ * its end. The new data are restored beside those in use, and then swapped for them.
+ */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
@@ -50,12 +53,19 @@ const INTENT = z.object({
   revision: z.int(),
   /** The directory in which the former data are quarantined. */
   aside: z.string(),
-  /** True once the new data are completely staged. While it is false, they are still to be made from the directory's own data. */
+  /**
+   * True once the new data are completely staged. While it is false, they are still to be made from the
+   * directory's own data.
+   */
   isStaged: z.boolean(),
 });
 const INTENT_JSON = { format: FORMATS.recovery, schema: INTENT };
 
-/** What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new cluster. It is a file in the directory, so only the directory's owner can write it. An interrupted run is finished by the next run, or by the member's next start. */
+/**
+ * What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new
+ * cluster. It is a file in the directory, so only the directory's owner can write it. An interrupted run is
+ * finished by the next run, or by the member's next start.
+ */
 export type RestoreRecoveryIntent = Readonly<z.infer<typeof INTENT>>;
 
 const INTENT_FILE = "recovery.json";
@@ -156,7 +166,10 @@ function recoveredLineage(
   };
 }
 
-/** Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the member goes on as it was. */
+/**
+ * Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the
+ * member goes on as it was.
+ */
 export async function finishRestoreIntent(directory: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
   try {
@@ -245,7 +258,10 @@ export async function stageRecoveryFrom(
   );
 }
 
-/** Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume, which no rename can replace. */
+/**
+ * Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume,
+ * which no rename can replace.
+ */
 function swapInside(directory: string): void {
   if (existsSync(join(directory, STAGING_DIRECTORY))) {
     quarantineData(directory);

@@ -4,7 +4,11 @@ import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-director
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
-/** A member with retired data waits to be healed, and runs no raft-node that could report its status. Without a majority it waits for ever, and its data may be the most up-to-date copy. So it reports them to `quorate recover`. */
+/**
+ * A member with retired data waits to be healed, and runs no raft-node that could report its status. Without
+ * a majority it waits for ever, and its data may be the most up-to-date copy. So it reports them to
+ * `quorate recover`.
+ */
 
 /** The name of the request, on `Subjects.nodeExtension` of the member's former id. */
 export const RETIRED_COPY = "retired-copy";

@@ -76,8 +76,9 @@ function toConnectableUrl(url: string): string {
 }
 
 /**
- * Returns the directory for the certificate of `--auto-tls`. After a takeover, clients still trust the one that etcd made. So it stays in
- * use until it expires, unless this member has its own already. A new one is never made among the files of etcd.
+ * Returns the directory for the certificate of `--auto-tls`. After a takeover, clients still trust the one
+ * that etcd made. So it stays in use until it expires, unless this member has its own already. A new one is
+ * never made among the files of etcd.
  */
 export function autoTlsDirectoryOf(options: MemberOptions): string {
   const etcdCertDirectory = join(configuredDataDir(options), "fixtures", "client");
@@ -145,7 +146,10 @@ function commonOptions(
   return { ...values, name: options.name, hasOwnBroker: options.natsUrl === undefined };
 }
 
-/** Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without such a host. */
+/**
+ * Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without
+ * such a host.
+ */
 export function directHosts(options: MemberOptions): DirectHosts | undefined {
   if (options.natsUrl !== undefined) return undefined; // peer URLs are only names
   const [listen] = hostsOf(options.listenPeerUrls);

@@ -8,9 +8,11 @@ const AF_UNIX = 1;
 const SOCK_DGRAM_CLOEXEC = 0o2000002;
 
 /**
- * Returns a function that notifies the service manager that started this process, by systemd's sd_notify protocol, over the socket that NOTIFY_SOCKET names. Without a socket, messages are dropped.
+ * Returns a function that notifies the service manager that started this process, by systemd's sd_notify
+ * protocol, over the socket that NOTIFY_SOCKET names. Without a socket, messages are dropped.
  *
- * By default systemd accepts messages only from the main process of a unit, so no other program can send them. Node has no unix datagram sockets, so this calls the C library.
+ * By default systemd accepts messages only from the main process of a unit, so no other program can send
+ * them. Node has no unix datagram sockets, so this calls the C library.
  */
 export async function notifySocket(
   path: string | undefined,
@@ -40,7 +42,10 @@ export async function notifySocket(
   }
 }
 
-/** Returns a `sockaddr_un`. A path that begins with `@` is in Linux's abstract namespace, where a zero byte stands in its place. */
+/**
+ * Returns a `sockaddr_un`. A path that begins with `@` is in Linux's abstract namespace, where a zero byte
+ * stands in its place.
+ */
 function socketAddress(path: string): Buffer {
   const family = Buffer.from(new Uint16Array([AF_UNIX]).buffer);
   return Buffer.concat([family, Buffer.from(path.replace(/^@/, "\0"))]);

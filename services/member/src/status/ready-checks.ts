@@ -12,8 +12,8 @@ export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "memb
 }
 
 /**
- * Fails while the member is a learner, but no standby. The gateway's own check uses a list of members that it gets a moment later.
- * Until then, that check takes a learner for a voter.
+ * Fails while the member is a learner, but no standby. The gateway's own check uses a list of members that it
+ * gets a moment later. Until then, that check takes a learner for a voter.
  */
 export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
   return synchronousCheck("has_vote", () => {

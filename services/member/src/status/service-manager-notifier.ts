@@ -17,7 +17,9 @@ export class ServiceManagerNotifier {
     private readonly watchdogMs: number,
   ) {}
 
-  /** Takes the variables of the service manager out of `env`, so that no child of this process speaks for it. */
+  /**
+   * Takes the variables of the service manager out of `env`, so that no child of this process speaks for it.
+   */
   static async fromEnvironment(
     env: NodeJS.ProcessEnv,
     { logger }: { readonly logger: Pick<Logger, "warn"> },
@@ -54,7 +56,10 @@ export class ServiceManagerNotifier {
     if (this.watchdogMs > 0) this.#pingWatchdog(live);
   }
 
-  /** Pings the watchdog regularly. A main thread that hangs sends nothing, and is restarted. systemd advises two pings per watchdog interval. */
+  /**
+   * Pings the watchdog regularly. A main thread that hangs sends nothing, and is restarted. systemd advises
+   * two pings per watchdog interval.
+   */
   #pingWatchdog(live: readonly HealthCheck[]): void {
     startTimer(this.watchdogMs / 2, () => this.#pingWatchdog(live));
     // A check may take longer than the watchdog waits, so the last verdict counts meanwhile.

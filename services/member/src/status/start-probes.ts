@@ -1,8 +1,9 @@
 import { synchronousCheck, ProbeServer } from "@quorate/http-server";
 
 /**
- * Responds to health probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`
- * fails with the work that is being done. The gateway takes the addresses over.
+ * Responds to health probes while a start converts or restores data, which may take longer than a supervisor
+ * waits. `/livez` passes, and `/readyz` fails with the work that is being done. The gateway takes the
+ * addresses over.
  */
 export class StartProbes {
   #server: Promise<ProbeServer | undefined> | undefined;
@@ -11,7 +12,8 @@ export class StartProbes {
   /**
    * Starts serving the probes, or updates the work that they report.
    *
-   * @param urls Those of `--listen-metrics-urls`. `https://` ones wait for the gateway, which owns their certificates.
+   * @param urls Those of `--listen-metrics-urls`. `https://` ones wait for the gateway, which owns their
+   *   certificates.
    */
   open(work: string, urls: readonly string[] = []): void {
     this.#work = work;

@@ -52,7 +52,10 @@ export function reportFields({
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
-/** Encodes a request to a member. Members that aren't in a takeover read only the first two fields, which an initial member's request has too. */
+/**
+ * Encodes a request to a member. Members that aren't in a takeover read only the first two fields, which an
+ * initial member's request has too.
+ */
 export function encodeBallotRequest(
   requester: bigint,
   clusterId: bigint,
@@ -64,9 +67,11 @@ export function encodeBallotRequest(
 }
 
 /**
- * Decodes a ballot request. Returns `undefined` if it comes from an initial member without data or from a member of another cluster, or is malformed.
+ * Decodes a ballot request. Returns `undefined` if it comes from an initial member without data or from a
+ * member of another cluster, or is malformed.
  *
- * @returns `undefined` for the question of an initial member without data, of a member of another cluster, or a malformed one.
+ * @returns `undefined` for the question of an initial member without data, of a member of another cluster, or
+ *   a malformed one.
  */
 export function decodeBallotRequest(payload: Uint8Array, clusterId: bigint): BallotRequest | undefined {
   try {

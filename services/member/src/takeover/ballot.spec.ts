@@ -76,7 +76,8 @@ describe("the source of a cluster that etcd has left", () => {
     const scene = sizes.chain((size) =>
       fc.record({
         size: fc.constant(size),
-        // An entry at index 10 is committed: the first members have it. Others end before it, or with an entry of an older term.
+        // An entry at index 10 is committed: the first members have it. Others end before it, or with an
+        // entry of an older term.
         ends: fc.array(fc.record({ behind: fc.nat(5), isOlder: fc.boolean() }), {
           minLength: size,
           maxLength: size,

@@ -1,20 +1,23 @@
 /**
- * Lets the members of a stopped etcd cluster choose the *source*: the member whose data the new cluster continues.
+ * Lets the members of a stopped etcd cluster choose the *source*: the member whose data the new cluster
+ * continues.
  *
- * The logs of etcd's members may end at different entries, and the source must have every committed one. The rule of a Raft election finds
- * such a member: it is the one with the newest log among a majority (thesis §3.6.1).
+ * The logs of etcd's members may end at different entries, and the source must have every committed one. The
+ * rule of a Raft election finds such a member: it is the one with the newest log among a majority (thesis
+ * §3.6.1).
  *
- * But it isn't enough that each member applies this rule to the members that it reaches. Suppose that A has the newest log, and B the
- * second newest. A and C reach each other, and choose A. Then A crashes, and B and C choose B. There would be two clusters with different
- * data.
+ * But it isn't enough that each member applies this rule to the members that it reaches. Suppose that A has
+ * the newest log, and B the second newest. A and C reach each other, and choose A. Then A crashes, and B and
+ * C choose B. There would be two clusters with different data.
  *
- * So the choice is one instance of Paxos (Lamport, "Paxos Made Simple"), which never changes a value once it is chosen. A proposer first
- * gets promises from a majority, and then asks them to accept its choice. If one of the promises reports an accepted choice, the proposer
- * must repeat the latest such choice. Only otherwise does the rule of the newest log decide. In the example, C has accepted A, so the
- * second ballot chooses A again.
+ * So the choice is one instance of Paxos (Lamport, "Paxos Made Simple"), which never changes a value once it
+ * is chosen. A proposer first gets promises from a majority, and then asks them to accept its choice. If one
+ * of the promises reports an accepted choice, the proposer must repeat the latest such choice. Only otherwise
+ * does the rule of the newest log decide. In the example, C has accepted A, so the second ballot chooses A
+ * again.
  *
- * The last change of members in etcd's log may be uncommitted. So a majority is needed in each configuration that may still be in force.
- * docs/internals/data-of-etcd.md describes the steps before and after the ballot.
+ * The last change of members in etcd's log may be uncommitted. So a majority is needed in each configuration
+ * that may still be in force. docs/internals/data-of-etcd.md describes the steps before and after the ballot.
  */
 import { maxOf } from "@quorate/base";
 import type { EtcdEntryId } from "@quorate/etcd-data";
@@ -31,13 +34,19 @@ export interface Ballot {
 export interface SourceChoice {
   /** The member whose data the new cluster continues. */
   readonly source: bigint;
-  /** The data directories of the members that took part. A member with another directory has lost what it had since then. */
+  /**
+   * The data directories of the members that took part. A member with another directory has lost what it had
+   * since then.
+   */
   readonly directories: ReadonlyMap<bigint, string>;
   /** The name of the new cluster. The members may have different tokens. */
   readonly cluster?: string | undefined;
 }
 
-/** The Paxos acceptor state of a member: what it has promised to the others. It must be on disk before a response is sent. */
+/**
+ * The Paxos acceptor state of a member: what it has promised to the others. It must be on disk before a
+ * response is sent.
+ */
 export interface Acceptor {
   readonly promised: Ballot;
   readonly accepted: { readonly ballot: Ballot; readonly choice: SourceChoice } | undefined;
@@ -72,7 +81,8 @@ export type BallotRequest =
 /**
  * Handles a request as a Paxos acceptor.
  *
- * @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has changed.
+ * @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has
+ *   changed.
  */
 export function handleBallotRequest(
   acceptor: Acceptor,
@@ -92,10 +102,11 @@ export function handleBallotRequest(
 }
 
 /**
- * Returns the voters whose responses are missing for a majority; empty if there is one. The majority is counted in the configurations of
- * the newest log, in each of them, because the last one may be uncommitted.
+ * Returns the voters whose responses are missing for a majority; empty if there is one. The majority is
+ * counted in the configurations of the newest log, in each of them, because the last one may be uncommitted.
  *
- * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that the promises had.
+ * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that
+ *   the promises had.
  */
 export function missingVoters(
   reports: readonly TakeoverReport[],
@@ -108,12 +119,17 @@ export function missingVoters(
   return [...new Set(missing)];
 }
 
-/** Whether members were restored from different snapshots. The logs of all restores end at the same entry, so no rule can prefer one. Only the operator knows which snapshot is wanted. */
+/**
+ * Whether members were restored from different snapshots. The logs of all restores end at the same entry, so
+ * no rule can prefer one. Only the operator knows which snapshot is wanted.
+ */
 export function areFromDifferentSnapshots(reports: readonly TakeoverReport[]): boolean {
   return new Set(reports.flatMap(({ restoredRevision }) => restoredRevision ?? [])).size > 1;
 }
 
-/** Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs. */
+/**
+ * Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs.
+ */
 export function newestVoter(reports: readonly TakeoverReport[]): TakeoverReport | undefined {
   return reports
     .filter(({ memberId, voters }) => voters.at(-1)!.includes(memberId))
@@ -148,7 +164,8 @@ export function choiceToPropose(promises: readonly TakeoverReport[]): SourceChoi
  * Proposes a choice if `proposer` is the member that should propose, and a majority is present.
  *
  * @param reports Those of `proposer` and of all members that it has reached.
- * @param broadcast Returns the reports of the members that agree, `proposer` among them; empty if it does not agree itself.
+ * @param broadcast Returns the reports of the members that agree, `proposer` among them; empty if it does not
+ *   agree itself.
  * @returns `undefined` if there was no majority. Then the same or another member tries again.
  */
 export async function proposeSource(
@@ -156,8 +173,8 @@ export async function proposeSource(
   reports: readonly TakeoverReport[],
   broadcast: (request: BallotRequest) => Promise<readonly TakeoverReport[]>,
 ): Promise<SourceChoice | undefined> {
-  // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a choice was accepted in an earlier
-  // ballot, it is the member with the lowest id.
+  // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a
+  // choice was accepted in an earlier ballot, it is the member with the lowest id.
   const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
   const ids = reports.map(({ memberId }) => memberId);
   const designatedProposer = isInterrupted

@@ -136,7 +136,10 @@ function lazyFields<T extends object>(readers: { readonly [Key in keyof T]: () =
   return new Proxy(readers, { get: (_, key) => readers[key as keyof T]() }) as T;
 }
 
-/** Whether the files still have their original timestamps, which a copy may not keep. A member changes its anchor long after creating it, while such a copy does both at once. */
+/**
+ * Whether the files still have their original timestamps, which a copy may not keep. A member changes its
+ * anchor long after creating it, while such a copy does both at once.
+ */
 function hasOriginalTimestamps(dataDir: string): boolean {
   const anchor = statSync(join(dataDir, "member", "anchor"), { throwIfNoEntry: false });
   if (anchor === undefined || anchor.birthtimeMs === 0) return false;

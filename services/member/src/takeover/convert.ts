@@ -33,8 +33,8 @@ import {
 import { needsRevisionBump } from "./restored-directory";
 
 /**
- * The cluster version of a converted state, until the first leader raises it. All members of a takeover must begin with the same one, and
- * those of 0.4.0 begin with this.
+ * The cluster version of a converted state, until the first leader raises it. All members of a takeover must
+ * begin with the same one, and those of 0.4.0 begin with this.
  */
 const CLUSTER_VERSION = 5;
 
@@ -44,7 +44,10 @@ export interface ConversionOptions extends LoggedCommandsOptions {
   readonly dataDir: string;
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
-  /** Keeps the revision of a restored directory instead of bumping it. Only the source member's setting counts. */
+  /**
+   * Keeps the revision of a restored directory instead of bumping it. Only the source member's setting
+   * counts.
+   */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -56,12 +59,19 @@ export interface ConvertedState extends Pick<SourceState, "hash" | "rows"> {
 
 const LOG_PARTS = ["raft", "anchor"];
 const ENTRIES_PER_BATCH = 200;
-/** How long to wait for the lock on the prepared data. `quorate takeover prepare` ends within one step when it sees that a member has started. */
+/**
+ * How long to wait for the lock on the prepared data. `quorate takeover prepare` ends within one step when it
+ * sees that a member has started.
+ */
 const LOCK_WAIT_MS = 10_000;
 const LOCK_PAUSE_MS = 10;
 const REPORT_MS = 5000;
 
-/** Converts the data of a stopped etcd into a member's state. It starts at once with the database, whose entries are all committed, and resumes from prepared data if it can. The rest of the log is applied once it is known whose log counts. */
+/**
+ * Converts the data of a stopped etcd into a member's state. It starts at once with the database, whose
+ * entries are all committed, and resumes from prepared data if it can. The rest of the log is applied once it
+ * is known whose log counts.
+ */
 export class Conversion implements AsyncDisposable {
   /** The directory of etcd. */
   readonly #etcdDirectory: string;
@@ -78,7 +88,8 @@ export class Conversion implements AsyncDisposable {
     private readonly dependencies: { readonly logger: Logger },
   ) {
     this.#etcdDirectory = dirname(options.dataDir);
-    // An earlier start may have been interrupted. Nothing has used its log, and its state may be worth resuming from.
+    // An earlier start may have been interrupted. Nothing has used its log, and its state may be worth
+    // resuming from.
     this.#removeParts(LOG_PARTS);
     this.#copying = this.#copy();
     this.#copying.catch(() => undefined); // whoever needs the copy gets the error
@@ -90,7 +101,10 @@ export class Conversion implements AsyncDisposable {
     return this.options.directory.withStore(({ consistentIndex }) => consistentIndex);
   }
 
-  /** Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader would commit them. */
+  /**
+   * Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader
+   * would commit them.
+   */
   async finishAsSource(): Promise<ConvertedState> {
     const { directory } = this.options;
     const converted = await this.#finish(
@@ -100,7 +114,11 @@ export class Conversion implements AsyncDisposable {
     return converted!;
   }
 
-  /** Applies the source's entries. @returns `undefined` if the result differs from the source's. */
+  /**
+   * Applies the source's entries.
+   *
+   * @returns `undefined` if the result differs from the source's.
+   */
   finishFromHandover({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
     return this.#finish(
       () => entries,
@@ -127,7 +145,8 @@ export class Conversion implements AsyncDisposable {
     await this.#close().catch(() => undefined);
     this.#lock?.[Symbol.dispose]();
     if (this.#isDone) return;
-    // etcd needs the disk space if the operator rolls back. An empty state keeps a raft-node from bootstrapping a cluster here.
+    // etcd needs the disk space if the operator rolls back. An empty state keeps a raft-node from
+    // bootstrapping a cluster here.
     this.#removeParts();
     mkdirSync(join(this.options.nodeDir, "state"));
   }
@@ -157,7 +176,10 @@ export class Conversion implements AsyncDisposable {
     }
   }
 
-  /** Resumes the copy of a start that was killed, and returns whether it could. Without this, a supervisor that kills slow starts would never see one finish. */
+  /**
+   * Resumes the copy of a start that was killed, and returns whether it could. Without this, a supervisor
+   * that kills slow starts would never see one finish.
+   */
   async #resumeInterruptedCopy(): Promise<boolean> {
     const { nodeDir, directory } = this.options;
     const { logger } = this.dependencies;
@@ -311,7 +333,10 @@ export class Conversion implements AsyncDisposable {
   }
 }
 
-/** Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in advance. */
+/**
+ * Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in
+ * advance.
+ */
 function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPosition {
   const jumps = keepRevisions !== true && needsRevisionBump(directory);
   return directory.withStore((store) => ({
@@ -335,8 +360,8 @@ function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPo
 }
 
 /**
- * The members of the new cluster with etcd's ids. Only this member has a name and client URLs at first. The others publish theirs when
- * they have started, so the cluster knows who has run.
+ * The members of the new cluster with etcd's ids. Only this member has a name and client URLs at first. The
+ * others publish theirs when they have started, so the cluster knows who has run.
  */
 function membershipOf({ clusterId, memberId, members }: EtcdDirectory): Membership {
   type Id = Membership["members"][number]["id"];

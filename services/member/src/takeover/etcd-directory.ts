@@ -32,7 +32,8 @@ export function etcdPaths(dataDir: string, walDir?: string): EtcdPaths {
 }
 
 /**
- * The data that an etcd member has left, as this member would read them at its next start. Nothing here writes to the directories.
+ * The data that an etcd member has left, as this member would read them at its next start. Nothing here
+ * writes to the directories.
  */
 export class EtcdDirectory {
   readonly log: EtcdLog;
@@ -41,8 +42,8 @@ export class EtcdDirectory {
   /** The members after the last entry. */
   readonly members: EtcdMembers;
   /**
-   * The voters after each configuration change that may be uncommitted, and before the first one. The configuration that the cluster
-   * has agreed on is one of them.
+   * The voters after each configuration change that may be uncommitted, and before the first one. The
+   * configuration that the cluster has agreed on is one of them.
    */
   readonly voters: readonly (readonly bigint[])[];
   /** The entries whose effects the database lacks. */
@@ -65,7 +66,10 @@ export class EtcdDirectory {
     }
   }
 
-  /** @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data, or the bookmark is of no use. */
+  /**
+   * @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data, or the
+   *   bookmark is of no use.
+   */
   constructor(
     readonly paths: EtcdPaths,
     readonly bookmark?: LogBookmark,
@@ -173,7 +177,10 @@ function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], from
   return new EtcdLog(files, from);
 }
 
-/** A corrupt snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
+/**
+ * A corrupt snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks
+ * entries.
+ */
 function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | undefined {
   for (const name of namesIn(directory)
     .filter((file) => SNAPSHOT_NAME.test(file))
@@ -191,7 +198,10 @@ function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | und
   return undefined;
 }
 
-/** Returns the path of the current database. etcd renames a database that it has received from a leader to `db`, but may have crashed before that. */
+/**
+ * Returns the path of the current database. etcd renames a database that it has received from a leader to
+ * `db`, but may have crashed before that.
+ */
 function findDatabasePath(directory: string, snapshotIndex: number): string {
   const own = join(directory, "db");
   const received = join(directory, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);

@@ -10,8 +10,8 @@ import type { EtcdHash } from "./verify-copy";
 const HASH_TIMEOUT_MS = 120_000;
 
 /**
- * Asks the etcd that runs in a directory for its HashKV, as its peers do it. Its flags name the certificates for that, but no login of a
- * client. etcd 3.4 and 3.5 commit nothing while they hash.
+ * Asks the etcd that runs in a directory for its HashKV, as its peers do it. Its flags name the certificates
+ * for that, but no login of a client. etcd 3.4 and 3.5 commit nothing while they hash.
  *
  * @throws {Error} There is no response with a hash.
  */

@@ -33,8 +33,8 @@ const CONFIGURATION_KEY = "confState";
 const LEARNERS = /"learners":\[([\d,]+)\]/;
 
 /**
- * The members of an etcd cluster, and the keys that its clients have stored with the API of etcd 2. Both are in the snapshot file, and
- * log entries change them.
+ * The members of an etcd cluster, and the keys that its clients have stored with the API of etcd 2. Both are
+ * in the snapshot file, and log entries change them.
  */
 export class EtcdMembers {
   readonly #members = new Map<bigint, EtcdMember>();
@@ -91,7 +91,10 @@ export class EtcdMembers {
       this.#setLearners(LEARNERS.exec(decodeUtf8(row.value))?.[1]!.split(",").map(BigInt) ?? []);
   }
 
-  /** Raft's configuration decides. Before 3.5.31 and 3.6.12, `member update` makes a learner a voter in etcd's list of members. */
+  /**
+   * Raft's configuration decides. Before 3.5.31 and 3.6.12, `member update` makes a learner a voter in etcd's
+   * list of members.
+   */
   #setLearners(learners: readonly bigint[]): void {
     for (const [id, member] of this.#members)
       this.#members.set(id, { ...member, isLearner: learners.includes(id) });

@@ -6,9 +6,15 @@ import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
-/** What the source of a takeover gives to the other members, so that they can use their own copies. Only members may request it, and responses go to the inboxes of members, because they hold values and the token signing key. */
+/**
+ * What the source of a takeover gives to the other members, so that they can use their own copies. Only
+ * members may request it, and responses go to the inboxes of members, because they hold values and the token
+ * signing key.
+ */
 
-/** A summary of the source's final state, with which other members can check and complete their own copies. */
+/**
+ * A summary of the source's final state, with which other members can check and complete their own copies.
+ */
 export interface SourceState {
   /** See `LoadedState.hash`. */
   readonly hash: number;
@@ -49,7 +55,10 @@ const HANDOVER_BYTES_MAX = 128 * 1024 * 1024;
 const POLL_TIMEOUT_MS = 1000;
 const FETCH_TIMEOUT_MS = 30_000;
 
-/** Serves handovers to the other members of one cluster, and requests handovers from them. It owns the transport. */
+/**
+ * Serves handovers to the other members of one cluster, and requests handovers from them. It owns the
+ * transport.
+ */
 export class HandoverService implements AsyncDisposable {
   #served: ServedSourceState | undefined;
 
@@ -68,16 +77,21 @@ export class HandoverService implements AsyncDisposable {
   }
 
   /**
-   * Whether a member has a handover ready. `undefined` if it doesn't respond: it is down, has restarted, or has joined by a snapshot.
+   * Whether a member has a handover ready. `undefined` if it doesn't respond: it is down, has restarted, or
+   * has joined by a snapshot.
    *
-   * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a snapshot.
+   * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a
+   *   snapshot.
    */
   async isReady(member: bigint): Promise<boolean | undefined> {
     const response = await this.#request(member, {}, POLL_TIMEOUT_MS);
     return response && response.head.handover === "ready";
   }
 
-  /** @param after The last entry whose effects this member has. @returns Why there is none, as a text. */
+  /**
+   * @param after The last entry whose effects this member has.
+   * @returns Why there is none, as a text.
+   */
   async fetch(source: bigint, after: number): Promise<Handover | string> {
     const response = await this.#request(source, { after }, FETCH_TIMEOUT_MS);
     if (response === undefined) return "the member with the newest data doesn't answer";

@@ -19,7 +19,10 @@ export interface CopyProgress {
   readonly compactRevision: number;
   /** The revision up to which etcd had finished compacting, when changes were last read. */
   readonly finishedCompaction: number;
-  /** Versions before this revision may have ended by deletes that were compacted before they were copied. 0: none. */
+  /**
+   * Versions before this revision may have ended by deletes that were compacted before they were copied. 0:
+   * none.
+   */
   readonly gapBefore: number;
   /** The copy has all effects of the entries up to this log index. `undefined` if it was never complete. */
   readonly wholeAt: number | undefined;
@@ -62,9 +65,12 @@ const COMPACTION_BUDGET = 2000;
 const INDEX_AHEAD_MAX = 10;
 
 /**
- * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd runs. The cost of catching up depends on what has changed since, not on the size of the store.
+ * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd
+ * runs. The cost of catching up depends on what has changed since, not on the size of the store.
  *
- * etcd only appends to its history, but a compaction may delete changes that aren't copied yet. That does no harm with puts, because a later change follows. A delete may leave no trace, so missed deletes are searched for afterwards.
+ * etcd only appends to its history, but a compaction may delete changes that aren't copied yet. That does no
+ * harm with puts, because a later change follows. A delete may leave no trace, so missed deletes are searched
+ * for afterwards.
  */
 export class HistoryCopy {
   readonly loader: StateLoader<CopyProgress>;
@@ -105,7 +111,10 @@ export class HistoryCopy {
     return copied;
   }
 
-  /** Deletes the versions that etcd has compacted. Must follow `catchUp`. A member does that by itself while it serves. */
+  /**
+   * Deletes the versions that etcd has compacted. Must follow `catchUp`. A member does that by itself while
+   * it serves.
+   */
   async compact(): Promise<void> {
     const upTo = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(upTo, COMPACTION_BUDGET))
@@ -173,7 +182,10 @@ export class HistoryCopy {
     this.#lastReadStore = store;
   }
 
-  /** Removes the keys whose deletes were compacted before they were copied. It checks the keys that the log names, or all keys if the log doesn't reach back far enough. */
+  /**
+   * Removes the keys whose deletes were compacted before they were copied. It checks the keys that the log
+   * names, or all keys if the log doesn't reach back far enough.
+   */
   async #forgetDeleted(log: EtcdLog): Promise<void> {
     const { wholeAt, index, gapBefore } = this.#progress;
     const after = [INDEX_AHEAD_MAX, 0]
@@ -201,7 +213,8 @@ export const OTHER_HISTORY_REASON =
 /**
  * Compares etcd's database with a copy.
  *
- * @returns "same" if etcd has the last row of the copy; "possible" if nothing speaks against it, but the row is compacted.
+ * @returns "same" if etcd has the last row of the copy; "possible" if nothing speaks against it, but the row
+ *   is compacted.
  */
 export function compareHistory(copy: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
   const { last } = copy;

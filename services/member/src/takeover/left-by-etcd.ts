@@ -53,7 +53,9 @@ function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
   }
 }
 
-/** Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do. */
+/**
+ * Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do.
+ */
 export function takeoverRefusals(directory: EtcdDirectory): string[] {
   const refusals: string[] = [];
   const refuse = (why: string): void => void refusals.push(why);

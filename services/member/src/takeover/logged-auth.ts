@@ -11,7 +11,10 @@ type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
 /** etcd's default. */
 const BCRYPT_COST = 10;
 
-/** @returns `undefined`: the request is no change of users or roles. @throws {DecodeError} */
+/**
+ * @returns `undefined`: the request is no change of users or roles.
+ * @throws {DecodeError}
+ */
 export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand | undefined {
   const pb = etcdserverpb;
   switch (kind) {
@@ -76,8 +79,8 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
 }
 
 /**
- * Returns who made a logged request. The log also has requests that etcd refused when it applied them, so they must be refused here too.
- * etcd only checks these kinds then.
+ * Returns who made a logged request. The log also has requests that etcd refused when it applied them, so
+ * they must be refused here too. etcd only checks these kinds then.
  */
 export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCaller): Caller {
   const since = undefined;

@@ -25,7 +25,10 @@ export interface LoggedCommandsOptions {
   readonly electionTimeoutMs: number;
 }
 
-/** An entry of etcd's log with its request. That is empty unless it changes keys, leases, alarms, users or roles. */
+/**
+ * An entry of etcd's log with its request. That is empty unless it changes keys, leases, alarms, users or
+ * roles.
+ */
 export interface EntryWithRequest extends EtcdEntryId {
   readonly data: Uint8Array;
 }
@@ -85,7 +88,11 @@ function commandOf(
   }
 }
 
-/** Strips what a transaction would return, because nobody waits for its response. Without previous values and large ranges, no response size limit can refuse what etcd has applied. The ranges stay, because a transaction fails if one of them is invalid. */
+/**
+ * Strips what a transaction would return, because nobody waits for its response. Without previous values and
+ * large ranges, no response size limit can refuse what etcd has applied. The ranges stay, because a
+ * transaction fails if one of them is invalid.
+ */
 function withoutTxnResults({ compare, success, failure }: TxnRequest): TxnRequest {
   return { compare, success: success.map(withoutOpResult), failure: failure.map(withoutOpResult) };
 }

@@ -10,7 +10,11 @@ import {
 import type { EtcdDatabase } from "./etcd-store";
 import type { EntryWithRequest } from "./logged-commands";
 
-/** Finds deletes that a copy has missed. A compaction in etcd leaves no trace of a deleted key. So a key of the copy was deleted if etcd no longer has the row of its version, and no later change of it was copied. The log only tells which keys are worth checking. Nothing depends on the results of its requests. */
+/**
+ * Finds deletes that a copy has missed. A compaction in etcd leaves no trace of a deleted key. So a key of
+ * the copy was deleted if etcd no longer has the row of its version, and no later change of it was copied.
+ * The log only tells which keys are worth checking. Nothing depends on the results of its requests.
+ */
 
 type Copy = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
 type RequestOp = ReturnType<typeof decodeTxnRequest>["success"][number];

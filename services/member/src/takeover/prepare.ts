@@ -42,7 +42,10 @@ import { Throttle } from "./throttle";
 import { verifyCopy } from "./verify-copy";
 
 export interface PrepareSettings {
-  /** The rate at which etcd's database is read. `Infinity`: no limit. `undefined`: an automatic rate that doesn't slow down etcd's writers. */
+  /**
+   * The rate at which etcd's database is read. `Infinity`: no limit. `undefined`: an automatic rate that
+   * doesn't slow down etcd's writers.
+   */
   readonly bytesPerSecond: number | undefined;
   /** Keeps following etcd's changes until etcd stops. */
   readonly follows: boolean;
@@ -66,15 +69,24 @@ export interface PrepareDependencies {
 export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
 const FOLLOW_MS = 1000;
 const DISK_CHECK_MS = 200;
-/** How often the preparation checks whether a member has started. A starting member waits this long for the prepared data. */
+/**
+ * How often the preparation checks whether a member has started. A starting member waits this long for the
+ * prepared data.
+ */
 const POLL_MS = 25;
 /** etcd gives up the lock of its database for a moment when it defragments. */
 const RELOCK_MS = 100;
 /** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
 const ROUNDS_MAX = 5;
-/** The store is reopened after this many bytes. Opening a store replays its last writes, which the member should not have to do. */
+/**
+ * The store is reopened after this many bytes. Opening a store replays its last writes, which the member
+ * should not have to do.
+ */
 const REOPEN_BYTES = 16 * 1024 * 1024;
-/** How far before the copied index the log bookmark stays. Members whose etcd stopped a moment earlier get these entries from the source. */
+/**
+ * How far before the copied index the log bookmark stays. Members whose etcd stopped a moment earlier get
+ * these entries from the source.
+ */
 const BOOKMARK_MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
 /** etcd may be writing the last record of its log, or deleting its first file. */
 const READ_ATTEMPTS = 5;
@@ -128,8 +140,8 @@ export async function readRunningEtcd(
 }
 
 /**
- * Converts the history of a running etcd into `quorate/prepared` in its directory, or brings that up to date. A kill at any moment leaves
- * data with which the next run goes on, or that it replaces.
+ * Converts the history of a running etcd into `quorate/prepared` in its directory, or brings that up to date.
+ * A kill at any moment leaves data with which the next run goes on, or that it replaces.
  *
  * @returns Whether the prepared data are complete.
  * @throws {StoredMemberError} The text says what to do.

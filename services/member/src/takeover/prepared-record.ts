@@ -16,7 +16,9 @@ export interface PreparedRecord {
   readonly bookmark: LogBookmark;
   /** The copy has come at least this far. */
   readonly progress: CopyProgress;
-  /** Size and time of the files that must not change. Reading them would take as long as the store is large. */
+  /**
+   * Size and time of the files that must not change. Reading them would take as long as the store is large.
+   */
   readonly files: Readonly<Record<string, string>>;
   /** No process had the copy open, so no file may be missing. */
   readonly isClosed: boolean;
@@ -57,7 +59,8 @@ export function writePrepared(directory: string, fields: Omit<PreparedRecord, "f
   const preparedPath = preparedDirectory(directory);
   const isListed = (name: string): boolean =>
     fields.isClosed ? !VOLATILE_FILE.test(name) : TABLE_FILE.test(name);
-  // The engine may still write the tables of an open store. Those that a record of the closed store has listed are complete.
+  // The engine may still write the tables of an open store. Those that a record of the closed store has
+  // listed are complete.
   const complete = fields.isClosed ? undefined : readPrepared(directory);
   const names = typeof complete === "object" ? Object.keys(complete.files) : [];
   const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : names)
@@ -98,7 +101,10 @@ export function checkPreparedData(directory: string, etcd: EtcdDirectory): Prepa
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
 }
 
-/** Why prepared data have failed. The store's own text about corruption would tell the operator to replace the member. */
+/**
+ * Why prepared data have failed. The store's own text about corruption would tell the operator to replace the
+ * member.
+ */
 export function whyUnusable(error: unknown): string {
   return error instanceof StorageCorruptionError
     ? `they are corrupt (${messageOf(error.cause ?? error)})`

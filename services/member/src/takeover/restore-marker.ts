@@ -1,7 +1,11 @@
 /**
- * Distinguishes a restored etcd database that a member has already used from one that was copied over it later.
+ * Distinguishes a restored etcd database that a member has already used from one that was copied over it
+ * later.
  *
- * Two restores of one snapshot have equal bytes, and the marker beside the files survives such a copy. The file times would show it, but a wrong clock or a backup that is put back falsifies them. So the member writes a short text into the database itself, where it travels with the file. The text lies in the unused rest of the first page, which etcd neither reads nor includes in a checksum.
+ * Two restores of one snapshot have equal bytes, and the marker beside the files survives such a copy. The
+ * file times would show it, but a wrong clock or a backup that is put back falsifies them. So the member
+ * writes a short text into the database itself, where it travels with the file. The text lies in the unused
+ * rest of the first page, which etcd neither reads nor includes in a checksum.
  *
  * The files of an etcd that served until its takeover don't get this text, because they are not a restore.
  */

@@ -28,8 +28,11 @@ import { settleDirectory } from "./settle-directory";
 import { listTakeoverMarkers, markTakeover, removeTakeoverMarkers } from "./takeover-marker";
 import { writeTakeover } from "./takeover-record";
 
-/** `restored` is the `member` that etcd 3.5 has restored from a snapshot. `ran` is the same after etcd has run on it.
- * Both lack the zeros at the end of the log, and the file `*.snap`, which Jest would take for one of its own. */
+/**
+ * `restored` is the `member` that etcd 3.5 has restored from a snapshot. `ran` is the same after etcd has run
+ * on it. Both lack the zeros at the end of the log, and the file `*.snap`, which Jest would take for one of
+ * its own.
+ */
 type OfEtcd = "restored" | "ran";
 
 const IDENTITY = {

@@ -42,8 +42,9 @@ interface Dependencies {
 }
 
 /**
- * Makes the rest of a data directory fit its directory `member`, which operators replace or remove as they do for etcd. No data are deleted.
- * Each step follows from what is on disk, so the next start goes on where a killed one has ended.
+ * Makes the rest of a data directory fit its directory `member`, which operators replace or remove as they do
+ * for etcd. No data are deleted. Each step follows from what is on disk, so the next start goes on where a
+ * killed one has ended.
  *
  * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
@@ -71,7 +72,8 @@ export async function settleDirectory(
   if (wasRestoredFromQuarantine) return settleDirectory(options, { logger });
   repairOverlaidData(join(resolveMemberDirectory(directory), "member"), logger);
   if (hasTakenOver(directory)) {
-    // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
+    // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can
+    // be removed or replaced.
     return tryMarkTakeover(directory, { logger });
   }
   if (classifyMemberContents(directory) === "nothing") removeTakeoverMarkers(member);
@@ -85,7 +87,10 @@ export async function settleDirectory(
     await writeMember(directory, await readIdentityFromData(member));
 }
 
-/** Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if it may only read etcd's files. */
+/**
+ * Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if
+ * it may only read etcd's files.
+ */
 export function tryMarkTakeover(directory: string, { logger }: Dependencies): void {
   try {
     markTakeover(directory, join(directory, TAKEOVER_SUBDIRECTORY));
@@ -136,7 +141,10 @@ async function quarantineFormer(
   });
 }
 
-/** Quarantines a corrupt `member.json`. The data say who the member is, so the file is then recreated from them. */
+/**
+ * Quarantines a corrupt `member.json`. The data say who the member is, so the file is then recreated from
+ * them.
+ */
 function quarantineCorruptIdentity(directory: string, { logger }: Dependencies): void {
   try {
     readMember(directory);
@@ -158,7 +166,10 @@ function quarantineIgnored(directory: string, { logger }: Dependencies): void {
   );
 }
 
-/** Brings quarantined data back into use if the `member` that they were taken over from is put back. That directory stands for all writes since the takeover too. */
+/**
+ * Brings quarantined data back into use if the `member` that they were taken over from is put back. That
+ * directory stands for all writes since the takeover too.
+ */
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
   const markers = listTakeoverMarkers(join(directory, "member"));
   if (markers.length === 0) return false;
@@ -176,7 +187,10 @@ function restoreFromQuarantine(directory: string, { logger }: Dependencies): boo
   return true;
 }
 
-/** Reads a member's identity from its data. `member.json` is beside `member`, so it is missing if only that directory was copied in. */
+/**
+ * Reads a member's identity from its data. `member.json` is beside `member`, so it is missing if only that
+ * directory was copied in.
+ */
 async function readIdentityFromData(member: string): Promise<Identity> {
   const { identity, members } = await readIdentityFromDatabases(member);
   const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
@@ -184,7 +198,10 @@ async function readIdentityFromData(member: string): Promise<Identity> {
   return { name, memberId, clusterId, cluster, origin: "founder", hasRun: true, peers };
 }
 
-/** Throws if a member is running in this directory. Otherwise a second process would replace the files of that member's broker before it finds the data locked. */
+/**
+ * Throws if a member is running in this directory. Otherwise a second process would replace the files of that
+ * member's broker before it finds the data locked.
+ */
 function assertNotInUse(dataDir: string): void {
   const holder = lockHolder(join(dataDir, "member", LOG_DIRECTORY, "LOCK"));
   if (holder === undefined) return;

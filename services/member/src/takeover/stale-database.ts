@@ -11,7 +11,11 @@ import {
 import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
-/** Marks the database that etcd has left in a directory that was taken over. See `stale-marker.ts`. @throws The file can't be read or written. */
+/**
+ * Marks the database that etcd has left in a directory that was taken over. See `stale-marker.ts`.
+ *
+ * @throws The file can't be read or written.
+ */
 export function markStaleDatabase(directory: string): void {
   if (!hasTakenOver(directory) || !isEtcdDirectory(directory)) return;
   using file = new InputFile(join(etcdPaths(directory).snapshots, "db"));
@@ -26,7 +30,8 @@ export function stalenessAt(databasePath: string): Staleness | undefined {
 }
 
 /**
- * Writes bytes into a database file, and keeps its modification time, because a later one would look like a new restore.
+ * Writes bytes into a database file, and keeps its modification time, because a later one would look like a
+ * new restore.
  *
  * @returns That time.
  */

@@ -5,7 +5,11 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { readRecord } from "@quorate/member-directory";
 
-/** A takeover marker is an empty directory with the same name in etcd's `member` and in Quorate's directory. It says that the two belong together. Contents, inodes and times can't say that: a snapshot that is restored twice gives the same bytes, and a copy of the directory changes the rest. etcd ignores the marker. */
+/**
+ * A takeover marker is an empty directory with the same name in etcd's `member` and in Quorate's directory.
+ * It says that the two belong together. Contents, inodes and times can't say that: a snapshot that is
+ * restored twice gives the same bytes, and a copy of the directory changes the rest. etcd ignores the marker.
+ */
 
 const PREFIX = "taken-over-";
 
@@ -26,7 +30,10 @@ export function expectedTakeoverMarker(dataDir: string): string | undefined {
   return directoryId && PREFIX + directoryId;
 }
 
-/** Writes both markers. That in `member` comes first, because a marker in `dataDir` alone means that `member` was replaced. */
+/**
+ * Writes both markers. That in `member` comes first, because a marker in `dataDir` alone means that `member`
+ * was replaced.
+ */
 export function markTakeover(directory: string, dataDir: string): void {
   const marker = expectedTakeoverMarker(dataDir) ?? PREFIX + randomUUID();
   for (const parent of [join(directory, "member"), dataDir]) {

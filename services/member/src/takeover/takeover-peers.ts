@@ -11,7 +11,10 @@ import { decodeBallotRequest, encodeBallotRequest, REPORT, reportFields } from "
 export type PeerResponse =
   /** The member is also taking over data of etcd. */
   | { readonly kind: "report"; readonly report: TakeoverReport; readonly agrees: boolean }
-  /** The member is already running, so the choice was made. If it is the source, `directories` are those of the choice. */
+  /**
+   * The member is already running, so the choice was made. If it is the source, `directories` are those of
+   * the choice.
+   */
   | {
       readonly kind: "running";
       readonly clusterId: bigint | undefined;
@@ -41,7 +44,10 @@ const PEER_RESPONSE = z.object({
 
 const RESPONSE_TIMEOUT_MS = 500;
 
-/** The connection between the members of a stopped etcd cluster. It uses the bootstrap subjects, so that an initial member with an empty disk learns that data exist, and members that are already running respond. */
+/**
+ * The connection between the members of a stopped etcd cluster. It uses the bootstrap subjects, so that an
+ * initial member with an empty disk learns that data exist, and members that are already running respond.
+ */
 export class TakeoverPeers implements Disposable {
   readonly #subscription: Subscription;
 

@@ -20,7 +20,10 @@ const TAKEOVER_JSON = {
   schema: z.object({ etcd: z.object({ term: z.number(), index: z.number() }), acceptor: ACCEPTOR }),
 };
 
-/** @returns `undefined` before the first start. @throws {StoredMemberError} The file is corrupt, or a newer build wrote it. */
+/**
+ * @returns `undefined` before the first start.
+ * @throws {StoredMemberError} The file is corrupt, or a newer build wrote it.
+ */
 export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   const path = join(dataDir, TAKEOVER_FILE);
   try {

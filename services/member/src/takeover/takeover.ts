@@ -55,7 +55,9 @@ export interface TakeoverDependencies {
   readonly checkName?: () => void;
   /** Another connection, whose responses only members can read. It may stay open after the takeover. */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
-  /** Stores the identity of the member. With `hasData`, the member must never start without its data again. */
+  /**
+   * Stores the identity of the member. With `hasData`, the member must never start without its data again.
+   */
   readonly storeIdentity: (hasData: boolean) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -72,21 +74,29 @@ type ResponsesByMember = ReadonlyMap<bigint, PeerResponse>;
 const PAUSE_MS = 40;
 /** The source serves its handover for this long. Members that come later get a snapshot. */
 const HANDOVER_SERVE_MS = 3_600_000;
-/** The maximum number of etcd's WAL files that the source reads for a member that is behind. It responds to nothing else meanwhile. */
+/**
+ * The maximum number of etcd's WAL files that the source reads for a member that is behind. It responds to
+ * nothing else meanwhile.
+ */
 const HANDOVER_FILES_MAX = 3;
-/** How long a member asks a running cluster for a handover. The source's broker may connect seconds after that of another member. */
+/**
+ * How long a member asks a running cluster for a handover. The source's broker may connect seconds after that
+ * of another member.
+ */
 const HANDOVER_WAIT_MS = 15_000;
 const HANDOVER_POLL_MS = 200;
 /** How often a member asks for a handover while it can reach the others. */
 const HANDOVER_ATTEMPTS = 3;
-/** How long a member waits for the same thing before it logs that. Members rarely start at the same moment. */
+/**
+ * How long a member waits for the same thing before it logs that. Members rarely start at the same moment.
+ */
 const WAIT_LOG_DELAY_MS = 5000;
 const WAIT_LOG_INTERVAL_MS = 30_000;
 
 /**
- * The first start on data that etcd has left. Each member converts its database, and meanwhile they agree whose log the new cluster
- * continues. That member, the source, gives the others the rest of its log. One whose state then differs begins without data, and gets a
- * snapshot.
+ * The first start on data that etcd has left. Each member converts its database, and meanwhile they agree
+ * whose log the new cluster continues. That member, the source, gives the others the rest of its log. One
+ * whose state then differs begins without data, and gets a snapshot.
  *
  * Each step is on disk before the next one, so a member that ends at any point goes on from there.
  */
@@ -201,7 +211,8 @@ export class Takeover {
     const reports = [this.#report, ...reportsIn(responses)];
     if (areFromDifferentSnapshots(reports)) return;
     const { memberId: source } = this.#directory;
-    // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
+    // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority
+    // would have.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
       return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
     const chosen = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
@@ -214,8 +225,9 @@ export class Takeover {
   }
 
   /**
-   * Whether this member may begin without data. The source must run, because nobody else has the state. And this member must never have
-   * run: an empty member that has forgotten its votes and entries could make the cluster lose writes.
+   * Whether this member may begin without data. The source must run, because nobody else has the state. And
+   * this member must never have run: an empty member that has forgotten its votes and entries could make the
+   * cluster lose writes.
    */
   async #mayJoin(responses: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
     const { memberId, clusterId } = this.#directory;
@@ -237,7 +249,8 @@ export class Takeover {
       this.#choice?.directories.get(memberId);
     if (directory !== undefined && directory !== this.#directoryId) throw this.#lostDataError();
     if (directory !== undefined) return true;
-    // It was down when the others chose. Only the cluster knows whether it has run since then, and the cluster may need its vote.
+    // It was down when the others chose. Only the cluster knows whether it has run since then, and the
+    // cluster may need its vote.
     const runningIds = running.map(({ id }) => id);
     const list =
       (await cluster.confirmedMembers()) ??
@@ -271,7 +284,10 @@ export class Takeover {
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
   }
 
-  /** Returns the source, if it has a handover ready. An attempt without a handover counts only if all the members that were asked are reachable. */
+  /**
+   * Returns the source, if it has a handover ready. An attempt without a handover counts only if all the
+   * members that were asked are reachable.
+   */
   async #findServingSource(
     others: readonly bigint[],
     peers: TakeoverPeers,
@@ -311,7 +327,8 @@ export class Takeover {
   }
 
   /**
-   * Completes this member's own copy with the source's handover. If the copy is of no use, returns the reason as a text.
+   * Completes this member's own copy with the source's handover. If the copy is of no use, returns the reason
+   * as a text.
    *
    * @returns Why the copy is of no use, as a text.
    */

@@ -1,11 +1,17 @@
 import { BytePacer } from "@quorate/base";
 
 const DEFAULT_BYTES_PER_SECOND = 32 * 1024 * 1024;
-/** The fraction of all CPUs that a preparation may use. A busy etcd then keeps more than nine tenths of what it had. */
+/**
+ * The fraction of all CPUs that a preparation may use. A busy etcd then keeps more than nine tenths of what
+ * it had.
+ */
 const CPU_FRACTION = 0.06;
 /** etcd counts as idle if its consistent index stays the same for so long. */
 const IDLE_MS = 2000;
-/** The most CPU time that counts for one step. The start of the process and its other work don't cause longer pauses. */
+/**
+ * The most CPU time that counts for one step. The start of the process and its other work don't cause longer
+ * pauses.
+ */
 const STEP_CPU_MS_MAX = 200;
 
 export interface ThrottleOptions {

@@ -24,8 +24,8 @@ const CLIENT_KEYS = "1";
 const POSTED_DIGITS = 20;
 
 /**
- * The store of etcd 2. The log also has the requests that failed, so only applying them by etcd's rules tells which keys exist
- * (etcd: server/etcdserver/api/v2store).
+ * The store of etcd 2. The log also has the requests that failed, so only applying them by etcd's rules tells
+ * which keys exist (etcd: server/etcdserver/api/v2store).
  */
 export class V2Store {
   #root = directory();

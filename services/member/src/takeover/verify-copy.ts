@@ -13,11 +13,12 @@ export interface EtcdHash {
 /**
  * Reads etcd's history again, and compares it with the current versions of the copy. Must follow `catchUp`.
  *
- * etcd's HashKV covers the changes after the compact revision, and of the others those that are current. The copy says which these are,
- * so the hash differs if it lacks a key.
+ * etcd's HashKV covers the changes after the compact revision, and of the others those that are current. The
+ * copy says which these are, so the hash differs if it lacks a key.
  *
  * @param etcdHash etcd's HashKV at the revision of the copy.
- * @returns "overtaken" if etcd has compacted so far meanwhile that nothing can be said; "hash" if its hash could be compared, too.
+ * @returns "overtaken" if etcd has compacted so far meanwhile that nothing can be said; "hash" if its hash
+ *   could be compared, too.
  * @throws {UnusableCopyError} The copy differs.
  */
 export async function verifyCopy(

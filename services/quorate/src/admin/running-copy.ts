@@ -19,7 +19,8 @@ export function runningCopy(
   }));
   return {
     lineage: { ...current, ancestors },
-    // If the last entry is unknown, assume the member's current term, which no entry exceeds. So another copy never wins against one that may be more up to date.
+    // If the last entry is unknown, assume the member's current term, which no entry exceeds. So another copy
+    // never wins against one that may be more up to date.
     last: machine?.lastEntry ?? { term, index: raftIndex },
     mayHaveLongerLog: machine?.lastEntry === undefined,
     committed: { index: raftIndex },

@@ -54,7 +54,8 @@ export function historyCommand(): Command {
       if (views.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const truncationHint = historyEndHint(history);
-      // The hint goes to standard error, because scripts read standard output. The other formats have fields for it.
+      // The hint goes to standard error, because scripts read standard output. The other formats have fields
+      // for it.
       if ((format === "simple" || format === "table") && truncationHint !== undefined)
         process.stderr.write(`${truncationHint}\n`);
     });
@@ -103,7 +104,10 @@ export function renderHistory(
   }
 }
 
-/** Returns a hint that says why the listed history ends where it does, if older versions may exist or have existed. */
+/**
+ * Returns a hint that says why the listed history ends where it does, if older versions may exist or have
+ * existed.
+ */
 export function historyEndHint({ versions, compactRevision, more }: KeyHistory): string | undefined {
   if (more) return "There are older versions. Raise --limit to see them.";
   if (compactRevision > 0)

@@ -8,7 +8,11 @@ const MISSING = new QuorateError("INVALID_ARGUMENT", "etcdserver: key not found"
 });
 const DENIED = new AccessError("permission-denied", "PERMISSION_DENIED", "etcdserver: permission denied");
 
-/** Returns for each put whether it had `ignoreLease`. @param reads The count or the error of each read. */
+/**
+ * Returns for each put whether it had `ignoreLease`.
+ *
+ * @param reads The count or the error of each read.
+ */
 async function putsAfter(reads: (number | Error)[], exists: boolean): Promise<boolean[]> {
   const puts: boolean[] = [];
   const range = (): Promise<unknown> => {

@@ -6,7 +6,11 @@ export type KeepsLease = (key: Uint8Array) => boolean;
 
 const ATTEMPTS = 3;
 
-/** Runs a write whose puts keep the current leases of these keys. The cluster rejects `ignoreLease` for a missing key, so the keys are read first. The client library's `keepTtl` can't be used: it can't be part of a transaction, and needs read permission. */
+/**
+ * Runs a write whose puts keep the current leases of these keys. The cluster rejects `ignoreLease` for a
+ * missing key, so the keys are read first. The client library's `keepTtl` can't be used: it can't be part of
+ * a transaction, and needs read permission.
+ */
 export async function writeKeepingLeases<T>(
   client: Pick<QuorateClient, "range">,
   keys: readonly Uint8Array[],

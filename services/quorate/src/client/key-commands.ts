@@ -38,7 +38,10 @@ interface TxnFlags extends KvFlags {
   readonly elseOnly?: boolean;
 }
 
-/** The exit code of a transaction whose conditions don't hold. With exit code 1, a script couldn't know which branch has run. */
+/**
+ * The exit code of a transaction whose conditions don't hold. With exit code 1, a script couldn't know which
+ * branch has run.
+ */
 const EXIT_CONDITIONS_FAILED = 3;
 
 export function putCommand(dialect: Dialect): Command {
@@ -95,7 +98,8 @@ export function getCommand(dialect: Dialect): Command {
         flags,
         async (client, call) => {
           const result = await client.range(range, { ...options, ...call });
-          // Complain about a key that looks like a prefix only if it doesn't exist. If it exists, it is most likely the one that was meant.
+          // Complain about a key that looks like a prefix only if it doesn't exist. If it exists, it is most
+          // likely the one that was meant.
           if (dialect === "quorate" && result.count === 0) refusePrefixAsKey(range, flags);
           return result;
         },

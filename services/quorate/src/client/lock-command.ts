@@ -60,7 +60,10 @@ export function printKeys(result: RangeResult, format: OutputFormat): void {
   process.stdout.write(renderRange(resultEscaper({ hex: false }, format)(result), format));
 }
 
-/** Runs a command while the lock is held, with etcdctl's variables. It also gets a fencing token, which it can pass on to protect other systems. */
+/**
+ * Runs a command while the lock is held, with etcdctl's variables. It also gets a fencing token, which it can
+ * pass on to protect other systems.
+ */
 function runUnderLock(
   lock: HeldLock,
   command: readonly [string, ...string[]],

@@ -1,7 +1,10 @@
 /**
  * Finds every process that a command has started, so that all of them can be stopped.
  *
- * A separate process group would be simpler. But Node creates one only together with a new session, which has no terminal: password prompts and Ctrl-Z would fail. And `timeout`, `sudo` and shells with job control leave such a group. So the command stays in this process's group, and its processes are found through their parents. On Linux this process is a subreaper: it adopts their orphans, so that none is missed.
+ * A separate process group would be simpler. But Node creates one only together with a new session, which has
+ * no terminal: password prompts and Ctrl-Z would fail. And `timeout`, `sudo` and shells with job control
+ * leave such a group. So the command stays in this process's group, and its processes are found through their
+ * parents. On Linux this process is a subreaper: it adopts their orphans, so that none is missed.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -21,14 +24,20 @@ export interface ProcessEntry {
 const PR_SET_CHILD_SUBREAPER = 36;
 const WNOHANG = 1;
 
-/** A shell script that waits for a line. If its input ends first, it kills the processes that have the environment variable `$0`, and those that they start meanwhile. */
+/**
+ * A shell script that waits for a line. If its input ends first, it kills the processes that have the
+ * environment variable `$0`, and those that they start meanwhile.
+ */
 const WATCHDOG_SCRIPT = `read -r line || for round in 1 2 3; do
   kill -KILL $(grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3)
 done`;
 
 /** The processes that this one starts from now on, with all their descendants. */
 export class ProcessTree implements Disposable {
-  /** Variables to add to the command's environment. The watchdog finds the command's processes by them, because they have no common parent once this process is killed. */
+  /**
+   * Variables to add to the command's environment. The watchdog finds the command's processes by them,
+   * because they have no common parent once this process is killed.
+   */
   readonly environment: Readonly<Record<string, string>>;
   readonly #cleanUp = new DisposableStack();
   /** Children that aren't the command's: the watchdog, and the `tee` of a shell's `> >(tee log)`. */
@@ -55,7 +64,8 @@ export class ProcessTree implements Disposable {
   }
 
   /**
-   * Returns the processes that are still running, parents before their children, and reaps the orphans that have exited.
+   * Returns the processes that are still running, parents before their children, and reaps the orphans that
+   * have exited.
    *
    * @param command The pid of the child that Node reaps itself.
    */
@@ -87,7 +97,10 @@ export class ProcessTree implements Disposable {
       this.#reap = (pid) => void waitpid(pid, null, WNOHANG);
   }
 
-  /** Starts a watchdog that kills the command if this process is killed. This process can't react to SIGKILL, and its lock would expire while the command keeps running. */
+  /**
+   * Starts a watchdog that kills the command if this process is killed. This process can't react to SIGKILL,
+   * and its lock would expire while the command keeps running.
+   */
   #startWatchdog(variable: string): void {
     const watchdog = spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, variable], {
       detached: true,
@@ -100,7 +113,10 @@ export class ProcessTree implements Disposable {
   }
 }
 
-/** Returns true if /proc exists and belongs to this PID namespace. In that of another namespace, the pids mean other processes. */
+/**
+ * Returns true if /proc exists and belongs to this PID namespace. In that of another namespace, the pids mean
+ * other processes.
+ */
 function hasOwnProc(): boolean {
   try {
     return readlinkSync("/proc/self") === `${process.pid}`;

@@ -76,14 +76,16 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
-  // As in etcdctl, an empty end selects only the key. Sent to the cluster, it would mean all keys from this one on.
+  // As in etcdctl, an empty end selects only the key. Sent to the cluster, it would mean all keys from this
+  // one on.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 
 /**
  * Guards against a forgotten `--prefix`.
  *
- * @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't confirm it.
+ * @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't
+ *   confirm it.
  */
 export function refusePrefixAsKey({ start, end }: KeyRange, { exact }: KeyFlags): void {
   const key = bytesToArg(Buffer.from(start));

@@ -10,7 +10,10 @@ import { ProcessTree } from "./process-tree";
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const CHECK_EVERY_MS = 50;
 const BACKGROUND_SCAN_MS = 200;
-/** Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is held meanwhile. */
+/**
+ * Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is
+ * held meanwhile.
+ */
 const LEFTOVER_GRACE_MS = 5000;
 /** Longest time between SIGTERM and SIGKILL if the lock is lost, or about to expire. */
 const LOST_GRACE_MS_MAX = 1000;
@@ -19,12 +22,17 @@ type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
 
 export interface RunOptions {
   readonly environment: Readonly<Record<string, string>>;
-  /** Whether to wait for the background processes of a command that has exited by itself. Daemons, which have left the session, are never waited for. */
+  /**
+   * Whether to wait for the background processes of a command that has exited by itself. Daemons, which have
+   * left the session, are never waited for.
+   */
   readonly awaitsBackground: boolean;
 }
 
 /**
- * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, they are terminated.
+ * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are
+ * forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, they are
+ * terminated.
  *
  * @returns The exit code, or 128 plus the number of the signal that killed the command.
  * @throws {CommandError} The command can't be started, or was terminated because of the lock.
@@ -51,7 +59,10 @@ export async function runCommand(
   return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
 }
 
-/** Supervises a command that runs under a lock: forwards signals to it, and terminates it before the lock can pass to another holder. */
+/**
+ * Supervises a command that runs under a lock: forwards signals to it, and terminates it before the lock can
+ * pass to another holder.
+ */
 class RunningCommand implements Disposable {
   readonly #cleanUp = new DisposableStack();
   readonly #lostGraceMs: number;
@@ -83,7 +94,8 @@ class RunningCommand implements Disposable {
    */
   async waitForDescendants(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
     const wasInterrupted = this.#signal !== undefined;
-    // A process that forks and exits during a scan can hide its child from that scan, so two in a row must be empty.
+    // A process that forks and exits during a scan can hide its child from that scan, so two in a row must be
+    // empty.
     for (let emptyScans = 0, pauses = 0; emptyScans < 2;) {
       if (this.#signal !== undefined || this.child.signalCode !== null) this.#stop(LEFTOVER_GRACE_MS);
       const isStopping = this.#killAt < Infinity;
@@ -116,7 +128,10 @@ class RunningCommand implements Disposable {
     this.#cleanUp.defer(() => void process.off(signal, listener));
   }
 
-  /** Forwards a signal to the command. It sets no deadline: the command may take long to clean up, or keep running, as a shell does after Ctrl-C. The lock is held meanwhile. */
+  /**
+   * Forwards a signal to the command. It sets no deadline: the command may take long to clean up, or keep
+   * running, as a shell does after Ctrl-C. The lock is held meanwhile.
+   */
   #forward(signal: NodeJS.Signals): void {
     this.#signal = signal;
     this.tree.running(this.child.pid);
@@ -145,7 +160,10 @@ class RunningCommand implements Disposable {
     if (!this.#hasSentTerm) this.#send("SIGTERM");
   }
 
-  /** Sends a signal to all processes of the command. Parents get it first, so that a script doesn't continue with its next step when a child exits. */
+  /**
+   * Sends a signal to all processes of the command. Parents get it first, so that a script doesn't continue
+   * with its next step when a child exits.
+   */
   #send(signal: NodeJS.Signals): void {
     this.#hasSentTerm ||= signal === "SIGTERM";
     const others = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);

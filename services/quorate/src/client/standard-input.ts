@@ -16,7 +16,8 @@ const LINE_OVERHEAD_BYTES = 64;
 /**
  * Reads the value of a put from standard input.
  *
- * @throws {CommandError} The input is empty. That usually comes from an unset variable or a failed command, and would erase the value.
+ * @throws {CommandError} The input is empty. That usually comes from an unset variable or a failed command,
+ *   and would erase the value.
  */
 export async function readValue(): Promise<Uint8Array> {
   const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(refuseInput);
@@ -56,7 +57,8 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
 }
 
 /**
- * Yields the lines of standard input. Node's readline isn't used, because it replaces bytes that aren't UTF-8 and has no size limit.
+ * Yields the lines of standard input. Node's readline isn't used, because it replaces bytes that aren't UTF-8
+ * and has no size limit.
  *
  * @throws {CommandError} A line is too long.
  */

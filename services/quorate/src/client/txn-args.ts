@@ -18,7 +18,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 const SPACE = /\p{White_Space}/u;
 
-/** Removes what Go counts as space around a line. JavaScript's `trim` would also remove U+FEFF from the end of a value. */
+/**
+ * Removes what Go counts as space around a line. JavaScript's `trim` would also remove U+FEFF from the end of
+ * a value.
+ */
 export function trimGoSpace(line: string): string {
   let start = 0;
   let end = line.length;
@@ -28,7 +31,8 @@ export function trimGoSpace(line: string): string {
 }
 
 /**
- * Splits a line into words, as etcdctl does. A quote counts only at the start of a word, so `{"a":"b"}` stays as it is.
+ * Splits a line into words, as etcdctl does. A quote counts only at the start of a word, so `{"a":"b"}` stays
+ * as it is.
  *
  * @throws {CommandError} A quote is not closed, or an escape is unknown.
  */

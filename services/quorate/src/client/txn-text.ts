@@ -34,7 +34,10 @@ export interface TransactionRules {
   readonly keepsLease?: KeepsLease;
 }
 
-/** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
+/**
+ * Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose
+ * lines end with LF.
+ */
 export function transactionText(bytes: Buffer): string {
   if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
@@ -42,8 +45,8 @@ export function transactionText(bytes: Buffer): string {
 }
 
 /**
- * Parses a transaction in etcdctl's format. It has three blocks, each followed by an empty line: conditions, operations if all
- * conditions hold, and operations if not.
+ * Parses a transaction in etcdctl's format. It has three blocks, each followed by an empty line: conditions,
+ * operations if all conditions hold, and operations if not.
  *
  * ```text
  * mod("lock") = "0"
@@ -100,7 +103,10 @@ function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[
   });
 }
 
-/** Matches a condition such as `mod("key") = "0"`. The value may not begin like an operator, so that `>=` isn't read as `>`. */
+/**
+ * Matches a condition such as `mod("key") = "0"`. The value may not begin like an operator, so that `>=`
+ * isn't read as `>`.
+ */
 const CONDITION =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
@@ -131,12 +137,17 @@ function parseCondition(line: string): Condition {
   }
 }
 
-/** Unquotes the key or value of a condition. etcdctl accepts Go's backquotes in conditions, but not in operations. */
+/**
+ * Unquotes the key or value of a condition. etcdctl accepts Go's backquotes in conditions, but not in
+ * operations.
+ */
 function operand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
-/** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */
+/**
+ * Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`.
+ */
 const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUNDS]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],

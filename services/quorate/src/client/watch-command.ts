@@ -70,8 +70,8 @@ export function warnOfInterruption(): void {
 }
 
 /**
- * Writes an event like etcdctl: its type, the previous key and value if requested, and the new ones. In JSON and fields, each
- * event is a WatchResponse of its own, with only a revision in the header.
+ * Writes an event like etcdctl: its type, the previous key and value if requested, and the new ones. In JSON
+ * and fields, each event is a WatchResponse of its own, with only a revision in the header.
  */
 export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array {
   const { type, revision, keyValue, previous } = event;

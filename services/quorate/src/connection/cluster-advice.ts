@@ -17,7 +17,10 @@ import type { ConnectionInfo } from "./connection";
 const BROKER_TIMEOUT_MS = 1000;
 /** The timeout of an overview request. It is long, because a gateway first waits for unresponsive members. */
 const OVERVIEW_TIMEOUT_MS = 3000;
-/** The timeout of the overview that `status` uses to compare versions. It is short, so that a member which is down doesn't slow `status`. The versions are then not compared. */
+/**
+ * The timeout of the overview that `status` uses to compare versions. It is short, so that a member which is
+ * down doesn't slow `status`. The versions are then not compared.
+ */
 const VERSION_CHECK_TIMEOUT_MS = 500;
 const WITHOUT_LEADER =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
@@ -35,7 +38,10 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
 
-/** Returns the hints and the sites for the status of a cluster. The list of members is only known while there is a leader. */
+/**
+ * Returns the hints and the sites for the status of a cluster. The list of members is only known while there
+ * is a leader.
+ */
 export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId" | "witness">,
@@ -56,8 +62,8 @@ export async function statusRemarks(
 }
 
 /**
- * Returns hints about the numbers of voters and brokers of a running cluster. The brokers of a development cluster are not counted,
- * because it always has a single one.
+ * Returns hints about the numbers of voters and brokers of a running cluster. The brokers of a development
+ * cluster are not counted, because it always has a single one.
  */
 export async function clusterAdvice(
   members: readonly Pick<Member, "isLearner">[],

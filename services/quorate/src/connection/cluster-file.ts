@@ -12,7 +12,10 @@ export const CLUSTER_DEFAULT = "dev";
 const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
 export type ServiceName = (typeof SERVICES)[number];
 
-/** The processes of a development cluster. `cluster.json` in the data directory has them for other commands, scripts and tests. */
+/**
+ * The processes of a development cluster. `cluster.json` in the data directory has them for other commands,
+ * scripts and tests.
+ */
 export interface ClusterFile {
   readonly cluster: string;
   readonly natsUrl: string;

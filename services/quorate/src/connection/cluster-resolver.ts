@@ -25,7 +25,9 @@ import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for a client address, completed by etcdctl's variables, or `undefined` if the cluster is reached through a broker. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more important cluster.
+ * Returns the flags for a client address, completed by etcdctl's variables, or `undefined` if the cluster is
+ * reached through a broker. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell
+ * session, often to a more important cluster.
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
@@ -78,7 +80,8 @@ export function findInstallation(
  * Returns the address of the cluster's brokers. With `--data-dir`, environment variables are ignored.
  *
  * @param user Whose secret is taken from a member's data directory.
- * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is given.
+ * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is
+ *   given.
  */
 export async function resolveClusterAddress(
   givenFlags: ConnectionFlags,
@@ -122,7 +125,10 @@ export async function resolveClusterAddress(
   };
 }
 
-/** Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any broker on this machine. */
+/**
+ * Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any
+ * broker on this machine.
+ */
 export function choosesCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
   return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || runsDevelopmentCluster();
@@ -132,7 +138,10 @@ function runsDevelopmentCluster(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }
 
-/** Returns the broker login of an installation. That of an installed member is used only while its broker listens, because another cluster may run on the machine while it is stopped. */
+/**
+ * Returns the broker login of an installation. That of an installed member is used only while its broker
+ * listens, because another cluster may run on the machine while it is stopped.
+ */
 async function installationLogin(
   installation: AdminDirectory | InstalledMember | undefined,
   user: MemberUser,
@@ -142,7 +151,10 @@ async function installationLogin(
   return login && (await isListening(login.natsUrl)) ? login : undefined;
 }
 
-/** Returns the secret for a development cluster's broker, which requires one only for reading the state of members. */
+/**
+ * Returns the secret for a development cluster's broker, which requires one only for reading the state of
+ * members.
+ */
 function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
   return user === "backup" && existsSync(path) ? path : undefined;
@@ -157,7 +169,10 @@ async function discoverCluster(
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
 }
 
-/** Completes the flags with the login in a member's data directory or, without `--data-dir`, with the environment variables. */
+/**
+ * Completes the flags with the login in a member's data directory or, without `--data-dir`, with the
+ * environment variables.
+ */
 function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
   const { dataDir, ...others } = flags;
   if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };

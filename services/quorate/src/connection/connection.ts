@@ -77,7 +77,10 @@ export async function withEndpoints<T>(
   return await action(client, { servers: [], isDevelopment: false, transport });
 }
 
-/** Connects with the login that was discovered on this machine. If the broker rejects it, connects without a login. */
+/**
+ * Connects with the login that was discovered on this machine. If the broker rejects it, connects without a
+ * login.
+ */
 export async function withDiscoveredLogin<T>(
   address: ClusterAddress,
   connect: (address: ClusterAddress) => Promise<T>,

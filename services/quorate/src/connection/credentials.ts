@@ -4,17 +4,24 @@ import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
 import { shellQuote } from "../terminal/command-name";
 
-/** The environment variables for the login, in order of precedence. Those of etcdctl apply to every cluster, even one that is reached through a broker. */
+/**
+ * The environment variables for the login, in order of precedence. Those of etcdctl apply to every cluster,
+ * even one that is reached through a broker.
+ */
 const VARIABLES = {
   user: ["QUORATE_USER", "ETCDCTL_USER"],
   password: ["QUORATE_PASSWORD", "ETCDCTL_PASSWORD"],
 } as const;
 
-/** The passwords that were typed at the prompt, by user. They are cached, because a command may connect more than once. */
+/**
+ * The passwords that were typed at the prompt, by user. They are cached, because a command may connect more
+ * than once.
+ */
 const promptedPasswords = new Map<string, Promise<string>>();
 
 /**
- * Returns the login from `--user` or its variable. As in etcdctl, the password follows a colon in `--user` unless it is given separately. If there is none, the user is prompted.
+ * Returns the login from `--user` or its variable. As in etcdctl, the password follows a colon in `--user`
+ * unless it is given separately. If there is none, the user is prompted.
  *
  * @throws {CommandError} The password is missing, and there is no terminal.
  */

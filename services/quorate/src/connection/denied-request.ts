@@ -1,9 +1,15 @@
 import { CommandError } from "../terminal/command-error";
 
-/** Matches an inbox subject. Every user may use its inbox in its own cluster, so a denied inbox suggests a wrong cluster name. */
+/**
+ * Matches an inbox subject. Every user may use its inbox in its own cluster, so a denied inbox suggests a
+ * wrong cluster name.
+ */
 const INBOX = /^quorate\.[^.]+\.inbox\./;
 
-/** Fails a command as soon as the broker denies one of its requests. The command would otherwise wait for a response that never comes. A denied request has changed nothing. */
+/**
+ * Fails a command as soon as the broker denies one of its requests. The command would otherwise wait for a
+ * response that never comes. A denied request has changed nothing.
+ */
 export class DeniedRequest {
   readonly #denied = Promise.withResolvers<never>();
 

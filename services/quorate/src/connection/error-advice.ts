@@ -36,7 +36,10 @@ const ADVICE: Partial<Record<Failure, string>> = {
   "key-not-found": "--ignore-value and --ignore-lease need a key that exists.",
 };
 
-/** Returns the name of the cluster failure that caused an error, even if a command has wrapped the error, or has used etcd's message itself. */
+/**
+ * Returns the name of the cluster failure that caused an error, even if a command has wrapped the error, or
+ * has used etcd's message itself.
+ */
 export function underlyingFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   const { failure } = error as Partial<QuorateError>;
@@ -49,7 +52,10 @@ export function adviceOn(error: Error): string | undefined {
   return failure && ADVICE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);
 }
 
-/** Returns true if the error doesn't show why the call failed, so that the cluster must be queried to find out. */
+/**
+ * Returns true if the error doesn't show why the call failed, so that the cluster must be queried to find
+ * out.
+ */
 export function needsDiagnosis({ code, failure }: Pick<QuorateError, "code" | "failure">): boolean {
   if (failure === "answers-lost") return false; // the message explains it
   return code === "DEADLINE_EXCEEDED" || failure === "timeout" || failure === "no-leader";

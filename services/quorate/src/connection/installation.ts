@@ -1,4 +1,7 @@
-/** Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's directory. */
+/**
+ * Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's
+ * directory.
+ */
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { s3FilesFromEnv, type S3Files } from "@quorate/backup";
@@ -85,7 +88,8 @@ let cachedMember: InstalledMember | undefined;
 let cachedAdmin: ReturnType<typeof readAdminDirectory> | undefined;
 
 /**
- * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before dropping root, because only root may be able to read some of them.
+ * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before
+ * dropping root, because only root may be able to read some of them.
  *
  * @returns What {@link adminDirectory} returns from now on. The caller may replace its paths.
  */
@@ -95,7 +99,8 @@ export function cacheInstallation(): AdminDirectory | undefined {
   try {
     cachedAdmin = path ? readAdminDirectory(path) : undefined;
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error; // a CommandError is reported later, by the code that needs the directory
+    // A CommandError is reported later, by the code that needs the directory.
+    if (!(error instanceof CommandError)) throw error;
   }
   return cachedAdmin?.directory;
 }
@@ -111,7 +116,8 @@ export function readableMember(): InstalledMember | undefined {
 }
 
 /**
- * Returns the admin directory that `admin/env.sh` names. It is used only while the client addresses are those of its cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ * Returns the admin directory that `admin/env.sh` names. It is used only while the client addresses are those
+ * of its cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
  *
  * @throws {CommandError} The directory is missing or corrupt.
  */

@@ -18,16 +18,21 @@ export interface DiscoveredCluster {
 
 interface BrokerProbe {
   readonly url: string;
-  /** The name that the broker gives its cluster. The broker of a `quorate member` has the name of the member's cluster. */
+  /**
+   * The name that the broker gives its cluster. The broker of a `quorate member` has the name of the member's
+   * cluster.
+   */
   readonly name: string | undefined;
 }
 
 /**
- * Finds a cluster on this machine. Each member has a broker, at different ports if there are several members or other brokers.
+ * Finds a cluster on this machine. Each member has a broker, at different ports if there are several members
+ * or other brokers.
  *
  * @param requestedName The name of the cluster. Default: the one that runs here.
  * @param urls Where brokers may listen.
- * @returns The first port's address if no broker reports that it belongs to the cluster. Standalone brokers may have any name.
+ * @returns The first port's address if no broker reports that it belongs to the cluster. Standalone brokers
+ *   may have any name.
  * @throws {CommandError} No broker runs here, or brokers of several clusters do.
  */
 export async function localCluster(
@@ -73,7 +78,8 @@ export async function clusterAt(servers: string, flags: ConnectionFlags): Promis
 }
 
 /**
- * Returns the name of the only cluster at these brokers. A broker's cluster name isn't proof, because a standalone broker may have any. So a gateway must confirm it.
+ * Returns the name of the only cluster at these brokers. A broker's cluster name isn't proof, because a
+ * standalone broker may have any. So a gateway must confirm it.
  *
  * @throws {CommandError} There are several clusters.
  */
@@ -94,7 +100,10 @@ async function identifyCluster(brokers: readonly BrokerProbe[], flags: Connectio
   throw usageError(`Several clusters run here: ${clusters.join(", ")}. Choose one with --cluster.`);
 }
 
-/** Reads the cluster name from each broker that listens. A broker that is too busy to respond is returned without a name. */
+/**
+ * Reads the cluster name from each broker that listens. A broker that is too busy to respond is returned
+ * without a name.
+ */
 async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): Promise<BrokerProbe[]> {
   const probes = await Promise.all(
     urls.map((url) =>
@@ -111,7 +120,10 @@ function isRefused(cause: unknown): boolean {
   return (cause as NodeJS.ErrnoException | undefined)?.code === "ECONNREFUSED";
 }
 
-/** Returns the addresses at which applications reach `servers` and the brokers that are connected to them, separated by commas. */
+/**
+ * Returns the addresses at which applications reach `servers` and the brokers that are connected to them,
+ * separated by commas.
+ */
 export async function allBrokerAddresses(
   servers: readonly string[],
   tls?: BrokerTlsSettings,

@@ -20,7 +20,10 @@ export async function withHeader<T>(
 
 type Call<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
 
-/** Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request whose response header is to be printed. */
+/**
+ * Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request
+ * whose response header is to be printed.
+ */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
   if (flags.writeOut === "protobuf")
     return void process.stdout.write(await fetchEncodedResponse(flags, call));
@@ -42,7 +45,10 @@ function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uin
   });
 }
 
-/** Replaces an unsupported value of `-w` by "simple". It is for the commands that accept any value, and print their plain message for a format that they lack. */
+/**
+ * Replaces an unsupported value of `-w` by "simple". It is for the commands that accept any value, and print
+ * their plain message for a format that they lack.
+ */
 export function withKnownFormat(flags: OutputFlags): OutputFlags {
   const supported = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
   return { ...flags, writeOut: supported.find((format) => format === flags.writeOut) ?? "simple" };

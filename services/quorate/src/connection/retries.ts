@@ -32,12 +32,18 @@ export async function forEachConcurrently<T>(
   await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-/** Fails within the command's timeout if the cluster has no quorum. Call it first: the long retries are only worthwhile once the work has begun. */
+/**
+ * Fails within the command's timeout if the cluster has no quorum. Call it first: the long retries are only
+ * worthwhile once the work has begun.
+ */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
 
-/** Fails within the command's timeout if no member responds. A watch needs no quorum, but would otherwise try to connect for ever. It reports other failures itself. */
+/**
+ * Fails within the command's timeout if no member responds. A watch needs no quorum, but would otherwise try
+ * to connect for ever. It reports other failures itself.
+ */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
   await homeStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
@@ -53,7 +59,8 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
       return await call({ timeoutMs });
     } catch (error) {
       if (error instanceof QuotaError) {
-        // A rate limit only slows the work down, so it doesn't count as an attempt. Waiting doesn't help against other limits.
+        // A rate limit only slows the work down, so it doesn't count as an attempt. Waiting doesn't help
+        // against other limits.
         if (error.retryMs === undefined) throw error;
         attempt -= 1;
         await pause(error.retryMs);
@@ -66,7 +73,10 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
   }
 }
 
-/** Retries a call after temporary errors, until `performance.now()` reaches `deadline`. The call must be idempotent. */
+/**
+ * Retries a call after temporary errors, until `performance.now()` reaches `deadline`. The call must be
+ * idempotent.
+ */
 export async function retryUntilDeadline<T>(deadline: number, call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {

@@ -3,14 +3,19 @@ import { locateBlobStore, useS3Files, type S3Files } from "@quorate/backup";
 import { adminDirectory, readableMember, type BackupAccess } from "./installation";
 import { CommandError } from "../terminal/command-error";
 
-/** If one of these variables is set, the operator has chosen the endpoint for a bucket whose URL has no `endpoint=`. */
+/**
+ * If one of these variables is set, the operator has chosen the endpoint for a bucket whose URL has no
+ * `endpoint=`.
+ */
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];
 
 /**
  * Applies the S3 settings for a target until the result is disposed of.
  *
- * @param knownFiles The S3 files of the agent, member or installation that has named the target. Without them, the operator has typed the address.
- * @param installed The targets of `quorate init` on this machine. The settings of one are used if it is the same target.
+ * @param knownFiles The S3 files of the agent, member or installation that has named the target. Without
+ *   them, the operator has typed the address.
+ * @param installed The targets of `quorate init` on this machine. The settings of one are used if it is the
+ *   same target.
  */
 export async function useS3Settings(
   target: string,

@@ -1,7 +1,11 @@
 /**
- * Drops root's privileges to the service's user. A member's files and its backup agent name paths: the backups, their key, credentials for S3. The service's user can change those paths, so a command that opened them as root would let that user read or delete root's files.
+ * Drops root's privileges to the service's user. A member's files and its backup agent name paths: the
+ * backups, their key, credentials for S3. The service's user can change those paths, so a command that opened
+ * them as root would let that user read or delete root's files.
  *
- * The files that root itself names must stay readable. Each is copied to an unlinked file, which only this process has open. Other processes of that user can't reach it through /proc, because the kernel protects a process that has changed its user.
+ * The files that root itself names must stay readable. Each is copied to an unlinked file, which only this
+ * process has open. Other processes of that user can't reach it through /proc, because the kernel protects a
+ * process that has changed its user.
  */
 import {
   accessSync,
@@ -33,7 +37,8 @@ const FILE_VARIABLES = [
 /**
  * If the command runs as root, switches to the user `owner`.
  *
- * @param flags The command's flags. Paths in them that the owner can't read are replaced by readable copies, and so are those in the environment and in the directory of `admin/env.sh`.
+ * @param flags The command's flags. Paths in them that the owner can't read are replaced by readable copies,
+ *   and so are those in the environment and in the directory of `admin/env.sh`.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
@@ -62,7 +67,8 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
 }
 
 /**
- * Copies a file to an unlinked file that the owner can read. In the result, `wasPipe` is true if the original was a pipe, which is empty now.
+ * Copies a file to an unlinked file that the owner can read. In the result, `wasPipe` is true if the original
+ * was a pipe, which is empty now.
  *
  * @returns `undefined` if the file can't be read. The code that needs it reports the error.
  */
@@ -77,7 +83,8 @@ function copyToUnlinkedFile(
     const file = openSync(join(directory.path, "copy"), "w+", 0o600);
     writeSync(file, content, 0, content.length, 0);
     fchownSync(file, uid, gid);
-    fchmodSync(file, (stats.mode & 0o777) | 0o400); // keep the mode, so that a world-readable secret is still rejected
+    // Keep the mode, so that a world-readable secret is still rejected.
+    fchmodSync(file, (stats.mode & 0o777) | 0o400);
     return { path: `/dev/fd/${file}`, wasPipe: !stats.isFile() };
   } catch {
     return undefined;

@@ -1,7 +1,9 @@
 import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient } from "@quorate/client";
 
 /**
- * Returns the names of the members that don't respond to the gateway. A separate gateway keeps serving while its home member is down, but its Status fails. So a failed Status alone doesn't show that the cluster is unreachable.
+ * Returns the names of the members that don't respond to the gateway. A separate gateway keeps serving while
+ * its home member is down, but its Status fails. So a failed Status alone doesn't show that the cluster is
+ * unreachable.
  *
  * @returns `undefined` if all members respond, or if there is no overview.
  */
@@ -17,7 +19,8 @@ export async function findUnresponsiveMembers(
 }
 
 /**
- * Returns the status of the gateway's home member, or `undefined` if that member is unresponsive while others respond.
+ * Returns the status of the gateway's home member, or `undefined` if that member is unresponsive while others
+ * respond.
  *
  * @returns `undefined` if the gateway's home member is silent, while other members answer.
  */

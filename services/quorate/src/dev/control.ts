@@ -33,7 +33,10 @@ export interface ControlResponse {
 const SOCKET_PATH_BYTES_MAX = 103;
 const REQUEST_CHARACTERS_MAX = 4096;
 
-/** Returns the path of the supervisor's socket. It is inside `dataDir` unless that path is too long for a socket. */
+/**
+ * Returns the path of the supervisor's socket. It is inside `dataDir` unless that path is too long for a
+ * socket.
+ */
 export function controlPath(dataDir: string): string {
   const path = join(dataDir, "control.sock");
   if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return path;
@@ -42,7 +45,8 @@ export function controlPath(dataDir: string): string {
 }
 
 /**
- * Serves the supervisor's control socket. Each connection has one request and one response, each a line of JSON. The socket also ensures that a directory has only one supervisor.
+ * Serves the supervisor's control socket. Each connection has one request and one response, each a line of
+ * JSON. The socket also ensures that a directory has only one supervisor.
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */

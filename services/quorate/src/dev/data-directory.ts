@@ -21,7 +21,8 @@ export interface DataDirectoryOptions extends RequestedTopology {
 }
 
 /**
- * Opens the data directory of a development cluster, and creates it if necessary. No supervisor may run in it.
+ * Opens the data directory of a development cluster, and creates it if necessary. No supervisor may run in
+ * it.
  *
  * @throws {CommandError} The directory holds other files or another cluster, or can't be written.
  */
@@ -63,7 +64,10 @@ export function writeTopology(dataDir: string, topology: Topology): void {
   writeJsonFile(topologyPath(dataDir), TOPOLOGY_JSON, topology, 0o644);
 }
 
-/** Empties the directory. Refuses one that `quorate dev` did not make, because a typing error must not delete other files. */
+/**
+ * Empties the directory. Refuses one that `quorate dev` did not make, because a typing error must not delete
+ * other files.
+ */
 function wipe(dataDir: string): void {
   if (!existsSync(dataDir)) return;
   if (!statSync(dataDir).isDirectory()) throw new CommandError(`--data-dir ${dataDir} is not a directory.`);

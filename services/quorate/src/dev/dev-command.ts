@@ -33,7 +33,10 @@ import { Supervisor } from "./supervisor";
 import { currentMembers } from "./topology";
 
 const NATS_PROBE_MS = 3_000;
-/** Signals within this time count as one. Under `npm start`, one Ctrl-C arrives twice: from the terminal, and forwarded by npm. */
+/**
+ * Signals within this time count as one. Under `npm start`, one Ctrl-C arrives twice: from the terminal, and
+ * forwarded by npm.
+ */
 const REPEATED_SIGNAL_MS = 1000;
 
 /**
@@ -70,7 +73,8 @@ function warnOfUnknownVariables(): void {
 }
 
 /**
- * Loads the storage engine before the members start. It may have to be compiled, which takes longer than their start timeout.
+ * Loads the storage engine before the members start. It may have to be compiled, which takes longer than
+ * their start timeout.
  *
  * @throws {CommandError} It can't be loaded.
  */
@@ -216,7 +220,8 @@ function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
   process.once("exit", () => supervisor.killAll());
-  // A write fails when the reader of the output has exited (`npm start | head`). That must not make the supervisor exit before its processes.
+  // A write fails when the reader of the output has exited (`npm start | head`). That must not make the
+  // supervisor exit before its processes.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   // A disconnect means that the command that started this supervisor was killed before the cluster was ready.
   if (supervised) process.once("disconnect", stop);

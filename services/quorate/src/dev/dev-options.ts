@@ -150,13 +150,15 @@ function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
 }
 
 /**
- * Returns the flags for the raft-nodes. They are validated here, so that the user gets one error and not one from each member.
+ * Returns the flags for the raft-nodes. They are validated here, so that the user gets one error and not one
+ * from each member.
  *
  * @throws {CommandError} A flag is invalid.
  */
 function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // Use etcd's default mode in two cases: a retention alone means "periodic", and manual alarm clearing is for trying out etcd's behaviour with a full store.
+  // Use etcd's default mode in two cases: a retention alone means "periodic", and manual alarm clearing is
+  // for trying out etcd's behaviour with a full store.
   const isLikeEtcd = autoCompactionRetention !== undefined || alarmClear === "manual";
   const nodeFlags = Object.entries({
     "quota-backend-bytes": flags.quotaBackendBytes,
@@ -208,7 +210,10 @@ function parseEventPrefixes({ eventPrefixes, eventSubjects }: DevFlags): string 
   return eventPrefixes;
 }
 
-/** Parses `--event-subjects`. It is on by default, unlike in production: a developer wants to see the events, and the broker's load doesn't matter. */
+/**
+ * Parses `--event-subjects`. It is on by default, unlike in production: a developer wants to see the events,
+ * and the broker's load doesn't matter.
+ */
 function parseEventSubjects({ eventSubjects = "on" }: DevFlags): EventSubjects {
   if (eventSubjects === "on" || eventSubjects === "off") return eventSubjects;
   throw usageError(`--event-subjects is on or off, not "${eventSubjects}".`);

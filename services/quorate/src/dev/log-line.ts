@@ -40,8 +40,8 @@ const NATS_LEVELS: Readonly<Record<string, Level>> = {
 };
 
 /**
- * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Reads the formats of
- * nats-server and of our logger. Other lines stay as they are.
+ * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Reads
+ * the formats of nats-server and of our logger. Other lines stay as they are.
  *
  * @returns `undefined` for lines that only the log file has: empty ones, and the broker's information.
  */

@@ -16,11 +16,17 @@ export interface ManagedProcessDependencies {
   readonly report: (message: string) => void;
 }
 
-/** The exit codes after which a raft-node isn't restarted: it has fenced itself and waits for an operator, or was removed from the cluster. */
+/**
+ * The exit codes after which a raft-node isn't restarted: it has fenced itself and waits for an operator, or
+ * was removed from the cluster.
+ */
 const NO_RESTART_EXIT_CODES: readonly (number | null)[] = [74, 77];
 const STOP_GRACE_MS = 5_000;
 
-/** One process of a development cluster. It is restarted if it exits by itself, but not after it was killed on request. */
+/**
+ * One process of a development cluster. It is restarted if it exits by itself, but not after it was killed on
+ * request.
+ */
 export class ManagedProcess {
   readonly process: SupervisedProcess;
   readonly log: ProcessLog;
@@ -84,13 +90,15 @@ export class ManagedProcess {
   #launch(): LaunchOptions {
     const { service, command, args, currentMemberId: presentId } = this.plan;
     this.#command = [command, ...args];
-    // The metrics address isn't inherited, because the processes can't share it. The gateways serve the cluster's metrics.
+    // The metrics address isn't inherited, because the processes can't share it. The gateways serve the
+    // cluster's metrics.
     const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
     const env = service === "nats-server" ? brokerEnvironment() : inherited;
     let memberId = presentId?.();
     const output = (line: string): void => {
       this.log.write(line);
-      // Healing may give the member a new id. Check for that after each log line, because the member logs something after it has stored the id.
+      // Healing may give the member a new id. Check for that after each log line, because the member logs
+      // something after it has stored the id.
       const before = memberId;
       memberId = presentId?.();
       if (memberId !== before) this.dependencies.changed();
@@ -99,7 +107,8 @@ export class ManagedProcess {
   }
 
   /**
-   * Handles an exit of the process. Returns the delay before its restart in milliseconds, or `undefined` if it isn't restarted.
+   * Handles an exit of the process. Returns the delay before its restart in milliseconds, or `undefined` if
+   * it isn't restarted.
    *
    * @returns The milliseconds until the next start, if there is one.
    */

@@ -84,7 +84,10 @@ async function untilStarted(client: QuorateClient, name: string, id: bigint): Pr
   }
 }
 
-/** Promotes the learner. The cluster refuses this until the learner has caught up, and during another change of the members. */
+/**
+ * Promotes the learner. The cluster refuses this until the learner has caught up, and during another change
+ * of the members.
+ */
 async function promote(client: QuorateClient, name: string, id: bigint, dataDir: string): Promise<void> {
   const deadline = performance.now() + CATCH_UP_MS;
   for (;;) {

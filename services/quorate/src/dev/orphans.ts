@@ -7,8 +7,8 @@ const STOP_GRACE_MS = 5_000;
 const POLL_MS = 50;
 
 /**
- * Stops the processes of `file` that still run after their supervisor was killed. The command line must be the recorded one,
- * because the system may have given the process id to another process.
+ * Stops the processes of `file` that still run after their supervisor was killed. The command line must be
+ * the recorded one, because the system may have given the process id to another process.
  *
  * @returns The names of the stopped processes.
  */

@@ -4,7 +4,10 @@ import { join } from "node:path";
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const RECENT_LINES_MAX = 20;
 
-/** Writes the output of one process to `logs/<name>.log` and to the terminal, and keeps the last lines for error messages. */
+/**
+ * Writes the output of one process to `logs/<name>.log` and to the terminal, and keeps the last lines for
+ * error messages.
+ */
 export class ProcessLog {
   readonly path: string;
   readonly #recent: string[] = [];

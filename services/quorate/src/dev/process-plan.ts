@@ -46,7 +46,8 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
     const gatewayUrls = clientUrls.filter((_, index) => homes[index]?.name === member.name);
     return planNode(options, member, gatewayUrls);
   });
-  // Several gateways each show the status of one member, as the endpoints of etcd do. A single gateway shows the member that answers.
+  // Several gateways each show the status of one member, as the endpoints of etcd do. A single gateway shows
+  // the member that answers.
   const haveHomeMembers = clientUrls.length > 1;
   const gateways = clientUrls.map((clientUrl, index) => {
     const home = haveHomeMembers ? homes[index]?.memberId : undefined;

@@ -17,9 +17,11 @@ const ATTEMPT_MS = 2_000;
 /**
  * Waits until a write succeeds, and until every gateway listens and is in the list of members.
  *
- * The write deletes a key that doesn't exist. It needs a quorum like any other write, but creates no revision, so that the user's first write gets the first one.
+ * The write deletes a key that doesn't exist. It needs a quorum like any other write, but creates no
+ * revision, so that the user's first write gets the first one.
  *
- * @param abortReason Called between attempts with the last one's failure. Returns a reason to stop waiting, if there is one.
+ * @param abortReason Called between attempts with the last one's failure. Returns a reason to stop waiting,
+ *   if there is one.
  * @throws {CommandError} The cluster wasn't ready in time, or `abortReason` returned a reason.
  */
 export async function waitUntilReady(

@@ -39,7 +39,9 @@ const LEAVE_GRACE_MS = 10_000;
 /** Each service is stopped before those that it depends on. */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
 
-/** Runs the processes of a development cluster, and handles the requests of the other `quorate dev` commands. */
+/**
+ * Runs the processes of a development cluster, and handles the requests of the other `quorate dev` commands.
+ */
 export class Supervisor {
   #processes: readonly ManagedProcess[];
   #changingMembers = false;

@@ -5,13 +5,19 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/** The members of a development cluster and their original ids, as stored in `topology.json`. A member that heals keeps its new id in its own directory. */
+/**
+ * The members of a development cluster and their original ids, as stored in `topology.json`. A member that
+ * heals keeps its new id in its own directory.
+ */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;
   /** All members. Removed ones stay in the list, so that no name is used twice. */
   readonly members: readonly TopologyMember[];
-  /** Whether the cluster has been ready once. From then on, a member without data must have lost them. It must not start as a new member, because it has voted before. */
+  /**
+   * Whether the cluster has been ready once. From then on, a member without data must have lost them. It must
+   * not start as a new member, because it has voted before.
+   */
   readonly initialized: boolean;
 }
 

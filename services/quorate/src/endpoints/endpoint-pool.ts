@@ -6,7 +6,10 @@ import type { EndpointSettings } from "./endpoint-settings";
 /** Keeps a connection to one of the client addresses, and opens one to another address when it is lost. */
 export class EndpointPool implements Disposable {
   #current: Promise<GrpcConnection> | undefined;
-  /** All connections that may still be open. One that was abandoned stays open for its running calls and watches. */
+  /**
+   * All connections that may still be open. One that was abandoned stays open for its running calls and
+   * watches.
+   */
   readonly #opened = new Set<GrpcConnection>();
   #isClosed = false;
 
@@ -24,19 +27,26 @@ export class EndpointPool implements Disposable {
   async connection(): Promise<GrpcConnection> {
     const awaited = this.#current;
     const current = await awaited?.catch(() => undefined);
-    // A login may still be retried after its command has given up. A new connection would keep the process alive.
+    // A login may still be retried after its command has given up. A new connection would keep the process
+    // alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
-    if (awaited !== this.#current) return await this.connection(); // another call has abandoned or replaced it
+    // Another call has abandoned or replaced it.
+    if (awaited !== this.#current) return await this.connection();
     if (current?.isOpen === true) return current;
     return await this.#connect(this.addresses);
   }
 
-  /** Opens a connection that belongs to the caller. Rejects with the reason why the address can't be reached. */
+  /**
+   * Opens a connection that belongs to the caller. Rejects with the reason why the address can't be reached.
+   */
   open(address: GrpcAddress, signal?: AbortSignal): Promise<GrpcConnection> {
     return GrpcConnection.open(address, this.settings, signal);
   }
 
-  /** Switches to another address, if there is one. Call it when the server at this connection can't serve requests. */
+  /**
+   * Switches to another address, if there is one. Call it when the server at this connection can't serve
+   * requests.
+   */
   failOver(connection: GrpcConnection): void {
     const others = this.addresses.filter((address) => address !== connection.address);
     if (others.length === 0) return;

@@ -120,7 +120,8 @@ function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddres
   if (path !== undefined) return { text, isTls: secure === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // A password may contain a comma, so `text` may have only a part of it. Then the whole list is shown, with the password hidden.
+    // A password may contain a comma, so `text` may have only a part of it. Then the whole list is shown,
+    // with the password hidden.
     const shown = hideCredentials(list.includes("@") ? list : text);
     throw usageError(`--endpoints "${shown}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
   }

@@ -30,7 +30,10 @@ const LEADER_NOT_NAMED =
 
 type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
-/** A transport for the client library that sends its requests, which are addressed to NATS subjects, as gRPC calls to a client address. */
+/**
+ * A transport for the client library that sends its requests, which are addressed to NATS subjects, as gRPC
+ * calls to a client address.
+ */
 export class EndpointTransport implements EndpointConnection {
   /** The encoded bytes of the last response, for `-w protobuf`. */
   lastResponse: Uint8Array = EMPTY_BYTES;
@@ -84,7 +87,10 @@ export class EndpointTransport implements EndpointConnection {
     return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
   }
 
-  /** Tries each address until the leader accepts the call. etcd's members accept some requests only if they are the leader. */
+  /**
+   * Tries each address until the leader accepts the call. etcd's members accept some requests only if they
+   * are the leader.
+   */
   async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);

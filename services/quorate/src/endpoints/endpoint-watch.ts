@@ -54,7 +54,9 @@ const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 /** What etcd puts before the text of an error in `cancel_reason`. */
 const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
-/** A gRPC watch stream to a client address. When it breaks, it is reopened, and resumes after the last event. */
+/**
+ * A gRPC watch stream to a client address. When it breaks, it is reopened, and resumes after the last event.
+ */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
   /** The compacted watchers whose cancellation the server has yet to confirm. */
@@ -67,9 +69,15 @@ export class EndpointWatch implements WatchStream {
   #timer: Timer | undefined;
   #isClosed = false;
   #session: LoginSession | undefined;
-  /** True from a renewed login until the stream has delivered a response. It prevents an endless loop of logins. */
+  /**
+   * True from a renewed login until the stream has delivered a response. It prevents an endless loop of
+   * logins.
+   */
   #hasRenewedLogin = false;
-  /** True if the watchers receive all events of the store and filter them here, because the server doesn't report progress reliably. */
+  /**
+   * True if the watchers receive all events of the store and filter them here, because the server doesn't
+   * report progress reliably.
+   */
   #isUnfiltered = false;
 
   constructor(
@@ -252,7 +260,11 @@ export class EndpointWatch implements WatchStream {
     return [{ kind: "events", watchers: [number], revision, next: watcher.next, events: encoded }];
   }
 
-  /** Cancels a compacted watcher. etcd keeps such a watcher in its stream until the client cancels it. That watcher never catches up, and etcd answers a progress request only if all watchers of the stream have caught up. */
+  /**
+   * Cancels a compacted watcher. etcd keeps such a watcher in its stream until the client cancels it. That
+   * watcher never catches up, and etcd answers a progress request only if all watchers of the stream have
+   * caught up.
+   */
   #cancel(number: WatcherNumber): void {
     this.#watchers.delete(number);
     this.#canceling.add(number);

@@ -1,6 +1,9 @@
 import { goBoolean } from "@quorate/member";
 
-/** etcdctl's flags that may come before the command. True: the flag takes a value, which is the next argument unless it follows "=". */
+/**
+ * etcdctl's flags that may come before the command. True: the flag takes a value, which is the next argument
+ * unless it follows "=".
+ */
 const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
   ...["--endpoints", "--cacert", "--cert", "--key", "--dial-timeout", "--command-timeout"].map(
     (flag) => [flag, true] as const,
@@ -25,7 +28,11 @@ const SWITCHES: ReadonlySet<string> = new Set([
 /** The switch that is on unless it is turned off. */
 const ON_BY_DEFAULT = "--interactive";
 
-/** Normalizes a command line in etcdctl's style to the form that Quorate's parser needs: `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` becomes `--prefix`, and `-w=json` becomes `-w json`. */
+/**
+ * Normalizes a command line in etcdctl's style to the form that Quorate's parser needs:
+ * `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` becomes `--prefix`, and
+ * `-w=json` becomes `-w json`.
+ */
 export function normalizeEtcdctlArgs(
   args: readonly string[],
   switches: ReadonlySet<string> = SWITCHES,
@@ -48,7 +55,10 @@ export function normalizeEtcdctlArgs(
   ];
 }
 
-/** Returns how many arguments before the command are global flags and their values. Returns 0 if one of the flags isn't a global one. */
+/**
+ * Returns how many arguments before the command are global flags and their values. Returns 0 if one of the
+ * flags isn't a global one.
+ */
 function countLeadingFlags(args: readonly string[]): number {
   let index = 0;
   while (args[index]?.startsWith("-") === true) {

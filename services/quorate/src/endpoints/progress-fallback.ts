@@ -1,7 +1,11 @@
 /**
- * A replay of past events ends when the server reports progress up to the current revision. Old releases of etcd report that unreliably. Most answer a progress request at once, ahead of the events, so the history looks empty. Some never answer for a range without events.
+ * A replay of past events ends when the server reports progress up to the current revision. Old releases of
+ * etcd report that unreliably. Most answer a progress request at once, ahead of the events, so the history
+ * looks empty. Some never answer for a range without events.
  *
- * With such a server, a watcher requests all events of the store, and the client filters them. Every revision has an event, so the events themselves show the progress. Waiting for a pause in the events would be cheaper, but a slow server would then shorten the history unnoticed.
+ * With such a server, a watcher requests all events of the store, and the client filters them. Every revision
+ * has an event, so the events themselves show the progress. Waiting for a pause in the events would be
+ * cheaper, but a slow server would then shorten the history unnoticed.
  */
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
 import type { WatchStream } from "@quorate/client/internal";
@@ -20,7 +24,10 @@ export const UNFILTERED_ADVICE =
   "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
 
 const STATUS_TIMEOUT_MS = 5000;
-/** After these codes, the server may be of any version. Any other error is a refusal, which shows that it isn't an old release, because those give their status to everybody. */
+/**
+ * After these codes, the server may be of any version. Any other error is a refusal, which shows that it
+ * isn't an old release, because those give their status to everybody.
+ */
 const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.DEADLINE_EXCEEDED,
@@ -28,7 +35,10 @@ const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.UNAVAILABLE,
 ]);
 
-/** Returns true if the server's version reports watch progress reliably. Returns false if it doesn't respond, because the fallback is correct with every server. */
+/**
+ * Returns true if the server's version reports watch progress reliably. Returns false if it doesn't respond,
+ * because the fallback is correct with every server.
+ */
 export async function hasReliableProgress(
   connection: Pick<GrpcConnection, "call">,
   token: string | undefined,

@@ -10,7 +10,10 @@ export interface DiscoveryFlags {
   readonly insecureDiscovery?: string;
 }
 
-/** Rejects `--insecure-discovery=false`. With it, etcdctl requires the domain in each certificate. Continuing without that check would trust more than the user wants. */
+/**
+ * Rejects `--insecure-discovery=false`. With it, etcdctl requires the domain in each certificate. Continuing
+ * without that check would trust more than the user wants.
+ */
 export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
   if (discoverySrv && !parseBooleanFlag("--insecure-discovery", insecureDiscovery || "true"))
     throw usageError(

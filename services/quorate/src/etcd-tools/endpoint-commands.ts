@@ -142,7 +142,10 @@ async function printHashes(flags: MemberFlags): Promise<void> {
   process.stdout.write(renderHashes(hashes, format));
 }
 
-/** Calls one member after the other. A failure is printed and sets the exit code, but doesn't stop the calls to the other members. */
+/**
+ * Calls one member after the other. A failure is printed and sets the exit code, but doesn't stop the calls
+ * to the other members.
+ */
 async function callEachMember<T>(
   flags: MemberFlags,
   purpose: (text: string) => string,

@@ -22,7 +22,9 @@ import { renderTransaction } from "../output/kv-output";
 import { wantsHex, type HexFlags } from "../output/simple-text";
 import { fieldLines, jsonLine, textLines, withoutZeros, type OutputFormat } from "../output/output-format";
 
-/** Writes rows with commas, or as etcdctl's table. Scripts split its lines at "|", so it has no other frame. */
+/**
+ * Writes rows with commas, or as etcdctl's table. Scripts split its lines at "|", so it has no other frame.
+ */
 export function renderRows(
   head: readonly string[],
   rows: readonly (readonly (string | number | boolean)[])[],
@@ -105,14 +107,18 @@ function renderMembersInHex(
       ID: hexId(id),
       name,
       peerURLs: peerUrls,
-      // etcdctl 3.5 misspells this name and leaves out the rest, but only with --hex. Scripts may read either spelling.
+      // etcdctl 3.5 misspells this name and leaves out the rest, but only with --hex. Scripts may read either
+      // spelling.
       clientURLS: clientUrls.length === 0 ? null : clientUrls,
       ...withoutZeros({ clientURLs: clientUrls, isLearner }),
     })),
   });
 }
 
-/** Formats the result of `member add` as etcdctl does. Start scripts run these lines in a shell, so advice goes to standard error. A raft-node doesn't read etcd's variables, and gets Quorate's format. */
+/**
+ * Formats the result of `member add` as etcdctl does. Start scripts run these lines in a shell, so advice
+ * goes to standard error. A raft-node doesn't read etcd's variables, and gets Quorate's format.
+ */
 export function renderEtcdctlAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
   const isThroughBroker = added.cluster !== undefined;
   if (format !== "simple" || isThroughBroker || areRaftNodes(added.members))

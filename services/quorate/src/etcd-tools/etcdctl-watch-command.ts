@@ -89,7 +89,10 @@ function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: Fla
   return printEvents(request.range, flags);
 }
 
-/** Reads `watch` and `progress` commands from standard input. As in etcdctl, an invalid line is only reported, and the end of the input is a failure. */
+/**
+ * Reads `watch` and `progress` commands from standard input. As in etcdctl, an invalid line is only reported,
+ * and the end of the input is a failure.
+ */
 async function runInteractively(watch: PrintedWatch): Promise<never> {
   for await (const line of inputLines()) {
     try {

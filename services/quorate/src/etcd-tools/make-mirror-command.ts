@@ -67,7 +67,8 @@ export function makeMirrorCommand(): Command {
           new Mirror(source, target, flags).run(transport!),
         );
       };
-      // An empty environment is passed, because the variables have the login of the source, which the destination must not get.
+      // An empty environment is passed, because the variables have the login of the source, which the
+      // destination must not get.
       await withEndpoints(destinationFlags, mirrorTo, {}).catch((error: unknown) => {
         throw isConnected ? error : destinationError(error);
       });
@@ -77,7 +78,8 @@ export function makeMirrorCommand(): Command {
 async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
-    // The usual prompt caches the password by user name, and both clusters may have a user root. So prompt separately.
+    // The usual prompt caches the password by user name, and both clusters may have a user root. So prompt
+    // separately.
     password = await withTerminal((terminal) => terminal.promptSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }
@@ -94,7 +96,10 @@ async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promis
   return { ...Object.fromEntries(entries.filter(([, value]) => value)), endpoints };
 }
 
-/** Wraps an error of the destination. Connection errors name the source's flags, so these are rewritten to the `--dest-` ones. */
+/**
+ * Wraps an error of the destination. Connection errors name the source's flags, so these are rewritten to the
+ * `--dest-` ones.
+ */
 function destinationError(cause: unknown): CommandError {
   const text = messageOf(cause)
     .replace(/--(?=cacert|cert|key|user|password|insecure)/g, "--dest-")
@@ -102,7 +107,10 @@ function destinationError(cause: unknown): CommandError {
   return new CommandError(`The destination has failed: ${text}`, 1, { cause });
 }
 
-/** Runs a write, and retries it while the destination is unavailable. A write with an unknown outcome stops the mirror, because it might still overwrite a later one. */
+/**
+ * Runs a write, and retries it while the destination is unavailable. A write with an unknown outcome stops
+ * the mirror, because it might still overwrite a later one.
+ */
 async function writeWithRetries(write: () => Promise<unknown>): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -166,7 +174,9 @@ class Mirror {
     return revision;
   }
 
-  /** Copies the events of a watch response. It has only complete revisions, and each becomes one transaction. */
+  /**
+   * Copies the events of a watch response. It has only complete revisions, and each becomes one transaction.
+   */
   async #copyChanges(response: WatchResponse): Promise<void> {
     if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
     const events = response.events.map(toWatchEvent);

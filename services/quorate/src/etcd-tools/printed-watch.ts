@@ -33,7 +33,10 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /** The watchers that the server has yet to confirm. A progress request would overtake them, so it waits for them. */
+  /**
+   * The watchers that the server has yet to confirm. A progress request would overtake them, so it waits for
+   * them.
+   */
   readonly #starting = new Set<number>();
   #wantsProgress = false;
 

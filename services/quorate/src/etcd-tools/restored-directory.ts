@@ -51,7 +51,10 @@ export async function writeRestoredDirectory(
   }
 }
 
-/** Writes the database and the log. The log appears last, so no member can start from what a killed restore has left. */
+/**
+ * Writes the database and the log. The log appears last, so no member can start from what a killed restore
+ * has left.
+ */
 async function writeDataFiles(
   snap: string,
   wal: string,

@@ -47,7 +47,10 @@ export async function resolveEndpointAccess(
   };
 }
 
-/** A connection for calls that concern one specific member. Unlike the client library, it never retries a call or fails over to another member. */
+/**
+ * A connection for calls that concern one specific member. Unlike the client library, it never retries a call
+ * or fails over to another member.
+ */
 export class SingleEndpoint implements Disposable {
   #token: string | undefined;
 
@@ -91,7 +94,8 @@ export class SingleEndpoint implements Disposable {
   }
 
   /**
-   * Makes a server-streaming call with an empty request and no deadline, and passes each response to `handle`. The stream is paused while `handle` runs.
+   * Makes a server-streaming call with an empty request and no deadline, and passes each response to
+   * `handle`. The stream is paused while `handle` runs.
    *
    * @throws {EndpointError} The call fails.
    * @throws The errors of `handle`.

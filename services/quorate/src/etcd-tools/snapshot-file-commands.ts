@@ -100,7 +100,8 @@ export function snapshotRestoreCommand(): Command {
 }
 
 /**
- * Builds the restore request from the flags. It derives the ids as etcd does, so members that are restored one by one form one cluster.
+ * Builds the restore request from the flags. It derives the ids as etcd does, so members that are restored
+ * one by one form one cluster.
  *
  * @throws {CommandError} The flags are invalid, or contradict each other.
  */

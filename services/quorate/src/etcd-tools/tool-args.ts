@@ -3,7 +3,10 @@ import type { Command, Option } from "commander";
 import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-args";
 import { leafCommands } from "./etcdctl-flags";
 
-/** Moves the command names to the front, because etcd's tools accept any flag in any position, and expands abbreviated names: `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`. */
+/**
+ * Moves the command names to the front, because etcd's tools accept any flag in any position, and expands
+ * abbreviated names: `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`.
+ */
 export function normalizeToolArgs(argv: readonly string[], program: Command): string[] {
   const names: string[] = [];
   const flags: string[] = [];
@@ -28,7 +31,8 @@ export function normalizeToolArgs(argv: readonly string[], program: Command): st
   }
   const args = [...names, ...flags, ...argv.slice(index)];
   const end = args.includes("--") ? args.indexOf("--") : args.length;
-  // These switches are on by default, so they take an optional value. The parser would take a following key for that value, so `=true` is added.
+  // These switches are on by default, so they take an optional value. The parser would take a following key
+  // for that value, so `=true` is added.
   const withValue = flagsOf(command, ({ required, optional }) => optional && !required);
   const hasValue = (position: number): boolean =>
     position >= index && goBoolean(args[position + 1] ?? "") !== undefined;

@@ -1,4 +1,5 @@
-// Scripts branch on the exit codes of etcd's tools. Those codes depend on where in the tool a failure occurs, and follow no simpler rule than this file's.
+// Scripts branch on the exit codes of etcd's tools. Those codes depend on where in the tool a failure occurs,
+// and follow no simpler rule than this file's.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
 import { underlyingFailure } from "../connection/error-advice";

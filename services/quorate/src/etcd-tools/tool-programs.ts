@@ -54,7 +54,8 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
-  // `runProgram` handles `version` itself. The command is added here for the help text, and for its abbreviations.
+  // `runProgram` handles `version` itself. The command is added here for the help text, and for its
+  // abbreviations.
   program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
     const withEndpointLookup = (command: Command): Command =>

@@ -1,4 +1,5 @@
-// The client library delivers the events of a watch one by one. etcdctl's commands need the server's responses instead, with their headers and boundaries.
+// The client library delivers the events of a watch one by one. etcdctl's commands need the server's
+// responses instead, with their headers and boundaries.
 import type { KeyRange } from "@quorate/client";
 import type { RequestLogin } from "@quorate/client/internal";
 import { warnOfInterruption } from "../client/watch-command";
@@ -13,7 +14,10 @@ export interface WatchedKeys {
   readonly progressNotify?: boolean;
 }
 
-/** Passes the responses of a watch stream to `handle`, one after the other. The stream is paused while `handle` is slow. */
+/**
+ * Passes the responses of a watch stream to `handle`, one after the other. The stream is paused while
+ * `handle` is slow.
+ */
 export class WatchResponses implements Disposable {
   /** Rejects if the server refuses a watcher, or if `handle` fails. */
   readonly failure: Promise<never>;

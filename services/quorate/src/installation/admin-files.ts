@@ -8,7 +8,10 @@ import { SECRETS } from "./layout";
 
 const MEMBER = z.object({
   name: z.string(),
-  /** The member's host names and addresses. Other members connect to the first one. The others are only in its certificates. */
+  /**
+   * The member's host names and addresses. Other members connect to the first one. The others are only in its
+   * certificates.
+   */
   hosts: z.array(z.string()).min(1).readonly(),
   /** False if a later run has added the member. It then joins the running cluster. */
   isInitial: z.boolean(),
@@ -18,10 +21,16 @@ const MEMBER = z.object({
 const CLUSTER_PLAN = z.object({
   cluster: z.string(),
   members: z.array(MEMBER).readonly(),
-  /** Initial members that were decommissioned. They stay in the others' `--initial-cluster`, so that a smaller set of members can't bootstrap an empty cluster. */
+  /**
+   * Initial members that were decommissioned. They stay in the others' `--initial-cluster`, so that a smaller
+   * set of members can't bootstrap an empty cluster.
+   */
   forgotten: z.array(MEMBER).readonly().default([]),
   witness: z.string().optional(),
-  /** Earlier witness addresses. The cluster uses one of them until `quorate witness set` moves the witness, so the members must still be able to write there. */
+  /**
+   * Earlier witness addresses. The cluster uses one of them until `quorate witness set` moves the witness, so
+   * the members must still be able to write there.
+   */
   formerWitnesses: z.array(z.string()).readonly().default([]),
   /** Missing in a plan of 0.4.0 whose backups are on the members' own disks. */
   backupTarget: z.string().optional(),
@@ -30,7 +39,10 @@ const CLUSTER_PLAN = z.object({
 export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
 export type PlannedMember = z.infer<typeof MEMBER>;
 
-/** The name of the administrator's certificate. That is also its user name, so the certificate still works once RBAC is enabled. */
+/**
+ * The name of the administrator's certificate. That is also its user name, so the certificate still works
+ * once RBAC is enabled.
+ */
 export const ADMINISTRATOR = "root";
 export const PLAN_FILE = "cluster.json";
 

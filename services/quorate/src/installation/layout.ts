@@ -1,4 +1,7 @@
-/** The paths and ports of a cluster from `quorate init`. That command writes them, and the others find the cluster by them. */
+/**
+ * The paths and ports of a cluster from `quorate init`. That command writes them, and the others find the
+ * cluster by them.
+ */
 import { isIPv6 } from "node:net";
 
 /** The names of the secrets in the directory of a machine. */

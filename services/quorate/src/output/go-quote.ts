@@ -11,7 +11,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\v": "\\v",
 };
 
-/** Puts text in quotes as Go's `%q` does, which etcdctl uses for fields. Bytes that are not UTF-8 become `\xff`. */
+/**
+ * Puts text in quotes as Go's `%q` does, which etcdctl uses for fields. Bytes that are not UTF-8 become
+ * `\xff`.
+ */
 export function goQuoted(text: string | Uint8Array): string {
   const bytes = Buffer.from(text as Uint8Array).toString("latin1");
   return `"${bytes.replace(UTF8_SEQUENCE, quotedPart)}"`;

@@ -14,7 +14,9 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/** Formats the result of a read. "simple" prints the bytes of keys and values unchanged: see `resultEscaper`. */
+/**
+ * Formats the result of a read. "simple" prints the bytes of keys and values unchanged: see `resultEscaper`.
+ */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":

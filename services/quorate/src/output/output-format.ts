@@ -3,7 +3,10 @@ import stringWidth from "fast-string-width";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { goQuoted } from "./go-quote";
 
-/** "simple" is for people and pipes, and "table" for people. "json" and "fields" are for scripts, in etcdctl's format. */
+/**
+ * "simple" is for people and pipes, and "table" for people. "json" and "fields" are for scripts, in etcdctl's
+ * format.
+ */
 export type OutputFormat = "simple" | "json" | "fields" | "table";
 
 const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
@@ -35,12 +38,18 @@ export interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/** Writes a line of JSON without `undefined` fields. 64-bit ids are numbers, as in etcdctl, and many JSON readers round them. */
+/**
+ * Writes a line of JSON without `undefined` fields. 64-bit ids are numbers, as in etcdctl, and many JSON
+ * readers round them.
+ */
 export function jsonLine(value: Json): Uint8Array {
   return textLine(jsonText(value));
 }
 
-/** Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one chunk of the text is in memory at a time. */
+/**
+ * Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one chunk of the text is
+ * in memory at a time.
+ */
 export function* jsonLineChunks<T>(
   fields: JsonObject,
   name: string,
@@ -56,7 +65,9 @@ export function* jsonLineChunks<T>(
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Renders the items one by one, and joins them into chunks that are large enough to be worth a system call. */
+/**
+ * Renders the items one by one, and joins them into chunks that are large enough to be worth a system call.
+ */
 export function* renderInChunks<T>(
   items: readonly T[],
   render: (item: T, index: number) => Uint8Array,
@@ -127,7 +138,10 @@ export function renderCounts(
   }
 }
 
-/** Formats one line, with all control characters escaped. All readable output goes through here or through {@link table}. */
+/**
+ * Formats one line, with all control characters escaped. All readable output goes through here or through
+ * {@link table}.
+ */
 export function textLine(text: string): Uint8Array {
   return textLines([text]);
 }

@@ -1,7 +1,8 @@
 import type { Writable } from "node:stream";
 
 /**
- * Writes chunks with backpressure. Otherwise they would all be buffered in memory if the reader of a pipe is slow.
+ * Writes chunks with backpressure. Otherwise they would all be buffered in memory if the reader of a pipe is
+ * slow.
  *
  * It doesn't listen for errors, because the program exits when its output is closed.
  */

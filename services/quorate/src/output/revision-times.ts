@@ -12,7 +12,10 @@ export function timeJson(time: RevisionTime | undefined): { time?: { earliest: s
   };
 }
 
-/** Describes the period in which these changes were made. Returns `undefined` unless the time of each is known. */
+/**
+ * Describes the period in which these changes were made. Returns `undefined` unless the time of each is
+ * known.
+ */
 export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
   const times = changes.flatMap(({ time }) => time ?? []);
   if (times.length === 0 || times.length < changes.length) return undefined;

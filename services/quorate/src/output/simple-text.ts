@@ -29,8 +29,8 @@ export function wantsHex({ hex }: HexFlags): boolean {
 }
 
 /**
- * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and values, and the other
- * formats ignore `--hex`. A terminal gets no control characters.
+ * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and
+ * values, and the other formats ignore `--hex`. A terminal gets no control characters.
  */
 export function resultEscaper(
   flags: HexFlags,
@@ -70,7 +70,9 @@ function escapeKeyValue(kv: KeyValue, escaping: Escaping): KeyValue {
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
-/** Escapes control characters for a terminal. A value may be a document, so it keeps its line breaks and tabs. */
+/**
+ * Escapes control characters for a terminal. A value may be a document, so it keeps its line breaks and tabs.
+ */
 const forTerminal: Escaping = ({ keyText, text }) => ({
   key: printable(keyText),
   value: text.replace(/[^\n\t]+/g, printable),

@@ -3,13 +3,17 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { usageError } from "./command-error";
 
-// Keys and values are bytes, but command lines are parsed as text. So in an argument, a byte that isn't valid UTF-8 is represented by the lone surrogate U+DC00 + byte, which no valid text has.
+// Keys and values are bytes, but command lines are parsed as text. So in an argument, a byte that isn't valid
+// UTF-8 is represented by the lone surrogate U+DC00 + byte, which no valid text has.
 
 const BYTE_BASE = 0xdc00;
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const REPLACEMENT = "\ufffd";
 
-/** Matches one valid UTF-8 character, a run of printable ASCII, or else a single byte, in a string that has one character for each byte. */
+/**
+ * Matches one valid UTF-8 character, a run of printable ASCII, or else a single byte, in a string that has
+ * one character for each byte.
+ */
 export const UTF8_SEQUENCE =
   /[\x20-\x7e]+|[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^]/g;
 
@@ -36,7 +40,8 @@ export function argToBytes(arg: string): Uint8Array {
 }
 
 /**
- * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced those that aren't UTF-8.
+ * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced those
+ * that aren't UTF-8.
  *
  * @throws {CommandError} Bytes may have been replaced, and the system doesn't provide the originals.
  */
@@ -62,7 +67,8 @@ function readCommandLine(commandLineFile: string): Buffer[] {
 }
 
 /**
- * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be altered. Keys and values have been converted to bytes by now.
+ * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be
+ * altered. Keys and values have been converted to bytes by now.
  *
  * @throws {CommandError} One isn't UTF-8.
  */

@@ -7,7 +7,10 @@ export class CommandError extends Error {
   constructor(
     /** One line, or several. They may quote untrusted text, so control characters are escaped. */
     message: string | readonly string[],
-    /** 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of `etcdctl` broke off. */
+    /**
+     * 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of
+     * `etcdctl` broke off.
+     */
     readonly exitCode: 1 | 2 | 5 = 1,
     options?: ErrorOptions,
   ) {
@@ -15,7 +18,9 @@ export class CommandError extends Error {
   }
 }
 
-/** A `CommandError` whose message comes from the cluster, so the advice for that cluster error is printed too. */
+/**
+ * A `CommandError` whose message comes from the cluster, so the advice for that cluster error is printed too.
+ */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */
@@ -28,7 +33,10 @@ export const ToolExit = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/** An invalid flag or argument. `quorate` always exits with 2 for it, but etcd's tools have several exit codes. */
+/**
+ * An invalid flag or argument. `quorate` always exits with 2 for it, but etcd's tools have several exit
+ * codes.
+ */
 export class UsageError extends CommandError {
   constructor(
     message: string | readonly string[],

@@ -4,7 +4,8 @@ import { QuorateError } from "@quorate/client";
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Runs `action`, and aborts it when the process gets a signal to stop. The process exits only after `action` has finished, so that a lock can be released.
+ * Runs `action`, and aborts it when the process gets a signal to stop. The process exits only after `action`
+ * has finished, so that a lock can be released.
  *
  * @returns The result of `action`; after an abort, 128 plus the number of the signal, as in a shell.
  */

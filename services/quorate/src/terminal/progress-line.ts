@@ -9,11 +9,17 @@ const LOG_INTERVAL_MS = 10_000;
 const ESTIMATE_AFTER_MS = 1000;
 const BAR_WIDTH = 20;
 
-/** Shows the progress of a long command and the time left: as a bar on a terminal, and as an occasional line in a log. */
+/**
+ * Shows the progress of a long command and the time left: as a bar on a terminal, and as an occasional line
+ * in a log.
+ */
 export class ProgressBar {
   #shownAt: number;
   #isLineOpen = false;
-  /** The time and progress of the first update in the current step. The estimate of the time left starts there. */
+  /**
+   * The time and progress of the first update in the current step. The estimate of the time left starts
+   * there.
+   */
   #start: { readonly at: number; readonly fraction: number } | undefined;
   #fraction = 0;
 
@@ -95,7 +101,10 @@ export class ProgressLine {
 
 const WAIT_REPORT_INTERVAL_MS = 2000;
 
-/** Calls `onWait` every two seconds until `pending` settles, so that the user can tell a slow command from a hanging one. */
+/**
+ * Calls `onWait` every two seconds until `pending` settles, so that the user can tell a slow command from a
+ * hanging one.
+ */
 export async function withProgress<T>(onWait: (seconds: number) => void, pending: Promise<T>): Promise<T> {
   let seconds = 0;
   const timer = setInterval(() => {

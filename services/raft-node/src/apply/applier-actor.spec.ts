@@ -250,7 +250,10 @@ describe("ApplierActor", () => {
   });
 
   describe("after a batch and a compaction", () => {
-    /** @param neededFrom What the fan-out of this process has told. Without it, the batch is too large for the feed. */
+    /**
+     * @param neededFrom What the fan-out of this process has told. Without it, the batch is too large for the
+     *   feed.
+     */
     const start = (neededFrom?: number) => {
       const { actor, reports, time, state } = build();
       const need = (from: number | undefined): void =>

@@ -36,10 +36,16 @@ export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions,
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly background: BackgroundWorkOptions;
-  /** The applied state is synced after this many entries, or bytes of entries. The log may then drop the entries. */
+  /**
+   * The applied state is synced after this many entries, or bytes of entries. The log may then drop the
+   * entries.
+   */
   readonly syncEntries: number;
   readonly syncBytes: number;
-  /** The scrub reads every row once within this many milliseconds, to detect corruption. `undefined` turns it off. */
+  /**
+   * The scrub reads every row once within this many milliseconds, to detect corruption. `undefined` turns it
+   * off.
+   */
   readonly scrubIntervalMs?: number | undefined;
   /** See {@link EntryApplierOptions.voidEntry}. */
   readonly voidEntry?: number | undefined;
@@ -66,12 +72,16 @@ export interface ApplierDependencies {
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
 
-/** How often the engine is asked for its size on disk. That takes a RocksDB property call, and nothing needs a newer value. */
+/**
+ * How often the engine is asked for its size on disk. That takes a RocksDB property call, and nothing needs a
+ * newer value.
+ */
 const DATABASE_SIZE_EVERY_MS = 1000;
 
 /**
- * Applies committed entries, and answers reads. Each turn writes one batch, or several if its entries cost much. A batch
- * has the changes and the applied index together. Reads that waited for these entries are answered after it.
+ * Applies committed entries, and answers reads. Each turn writes one batch, or several if its entries cost
+ * much. A batch has the changes and the applied index together. Reads that waited for these entries are
+ * answered after it.
  */
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   private readonly dependencies: Required<Omit<ApplierDependencies, "cacheHeadroom">>;
@@ -223,8 +233,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   /**
-   * Called after a snapshot has replaced the state. Waiting messages are handled in a new turn, because opening the
-   * state may have taken long.
+   * Called after a snapshot has replaced the state. Waiting messages are handled in a new turn, because
+   * opening the state may have taken long.
    */
   #onSnapshotInstalled(): void {
     this.#entries.stateReplaced();
@@ -252,7 +262,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#background.onApplied();
     const responses = this.#encodeResponses(messages, entries, result);
     const pendingReports: ApplierReport[] = [];
-    // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
+    // The responses go first because clients wait for them. Encoding the events for the feed may take a
+    // while.
     if (responses.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", responses });
     else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
     const traces = guardTelemetry("tracing", () =>
@@ -283,8 +294,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   /**
-   * Writes the position again with a sync, which makes all earlier batches durable as well. It comes last because it
-   * takes as long as the disk needs.
+   * Writes the position again with a sync, which makes all earlier batches durable as well. It comes last
+   * because it takes as long as the disk needs.
    */
   #sync(): void {
     const { state, reports, clock, meters } = this.dependencies;

@@ -9,7 +9,10 @@ describe("entries that end the process", () => {
   beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "quorate-crashes-"))));
   afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-  /** Starts at `applied`, and applies entries up to `last`, where the process ends. Returns what happened at the last entry. */
+  /**
+   * Starts at `applied`, and applies entries up to `last`, where the process ends. Returns what happened at
+   * the last entry.
+   */
   function live(applied: number, last: number): string {
     const crashes = new FileApplyCrashDetector(directory, applied);
     if (!crashes.isSingleStepping) return "applied with others";

@@ -4,11 +4,20 @@ import { join } from "node:path";
 import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
-/** Detects an entry that crashes the whole process, for example because it takes all memory. There is no exception to catch then, and each restart would apply the entry again. */
+/**
+ * Detects an entry that crashes the whole process, for example because it takes all memory. There is no
+ * exception to catch then, and each restart would apply the entry again.
+ */
 export interface ApplyCrashDetector {
-  /** True if several processes in a row started at the same applied index. Entries are then applied one at a time, to find the one at fault. */
+  /**
+   * True if several processes in a row started at the same applied index. Entries are then applied one at a
+   * time, to find the one at fault.
+   */
   readonly isSingleStepping: boolean;
-  /** Must be called before an entry is applied while `isSingleStepping`. Returns whether the entry has crashed too many processes. */
+  /**
+   * Must be called before an entry is applied while `isSingleStepping`. Returns whether the entry has crashed
+   * too many processes.
+   */
   crashesProcess(index: number): boolean;
   /** Records that the entry of the last `crashesProcess` call has failed without crashing the process. */
   recordSurvival(): void;
@@ -26,7 +35,10 @@ const CRASH_RECORD = z.object({
   /** The index at which the last process started, and the number of starts there. */
   applied: z.int(),
   starts: z.int(),
-  /** The last entry that was tried while single-stepping, and the number of processes that had crashed at it before. */
+  /**
+   * The last entry that was tried while single-stepping, and the number of processes that had crashed at it
+   * before.
+   */
   trying: z.int(),
   deaths: z.int(),
 });
@@ -35,7 +47,10 @@ type CrashRecord = z.infer<typeof CRASH_RECORD>;
 const CRASH_RECORD_JSON = { format: 1, schema: CRASH_RECORD };
 const EMPTY_RECORD: CrashRecord = { applied: -1, starts: 0, trying: -1, deaths: 0 };
 
-/** Keeps its record in a file of the data directory. The file needs no sync, because written data outlives the process. */
+/**
+ * Keeps its record in a file of the data directory. The file needs no sync, because written data outlives the
+ * process.
+ */
 export class FileApplyCrashDetector implements ApplyCrashDetector {
   readonly #path: string;
   readonly #appliedAtStart: number;

@@ -22,7 +22,10 @@ class Bench {
   readonly reports: Parameters<BackgroundWorkDependencies["reports"]["tell"]>[0][] = [];
   readonly work: BackgroundWork;
   readonly responses = { neededRevision: Infinity };
-  /** How often a step has followed without a rest. Such a step takes as long as a rest here, so that a spec can come between two. */
+  /**
+   * How often a step has followed without a rest. Such a step takes as long as a rest here, so that a spec
+   * can come between two.
+   */
   promptSteps = 0;
   readonly background = new BackgroundPace(
     { stepPauseMs: PAUSE_MS },

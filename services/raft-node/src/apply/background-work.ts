@@ -32,7 +32,10 @@ export interface BackgroundWorkOptions {
   readonly pace?: CompactionPaceOptions | undefined;
 }
 
-/** A step takes one or two milliseconds. `background-work.bench.ts` measures how much it delays batches of writes. */
+/**
+ * A step takes one or two milliseconds. `background-work.bench.ts` measures how much it delays batches of
+ * writes.
+ */
 export const BACKGROUND_WORK_DEFAULTS: BackgroundWorkOptions = { stepWork: 250, stepPauseMs: 4 };
 
 export interface BackgroundWorkDependencies {
@@ -78,15 +81,18 @@ interface CompactionWaiter {
 }
 
 /**
- * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys and
- * their sizes. Between two steps batches are applied and reads answered, so these wait for one step at most. Compaction
- * and hashes take turns, at the pace of {@link BackgroundPace}.
+ * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting
+ * keys and their sizes. Between two steps batches are applied and reads answered, so these wait for one step
+ * at most. Compaction and hashes take turns, at the pace of {@link BackgroundPace}.
  *
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
 export class BackgroundWork {
   #isCompacting: boolean;
-  /** True while the compaction is blocked by readers of old revisions. They send no signal when they are done, so it polls. */
+  /**
+   * True while the compaction is blocked by readers of old revisions. They send no signal when they are done,
+   * so it polls.
+   */
   #isCompactionBlocked = false;
   readonly #hashQueue: HashJob[] = [];
   #runningHash: RunningHash | undefined;
@@ -180,7 +186,10 @@ export class BackgroundWork {
     }
   }
 
-  /** Counts the jobs of each queue. It refuses until all keys are counted, because until then the list of queue names is incomplete, and one count could read any number of keys. */
+  /**
+   * Counts the jobs of each queue. It refuses until all keys are counted, because until then the list of
+   * queue names is incomplete, and one count could read any number of keys.
+   */
   #countQueues(message: MaintenanceMessage): void {
     const { state, reports } = this.dependencies;
     if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
@@ -270,7 +279,8 @@ export class BackgroundWork {
     if (this.#isCompactionBlocked) return;
     const batch = store.batch();
     this.#isCompacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
-    // A client that waits for the compaction must get its response only when the result is durable, as in etcd.
+    // A client that waits for the compaction must get its response only when the result is durable, as in
+    // etcd.
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {
       batch.write({ sync: isAwaited });

@@ -8,8 +8,8 @@ import { bootId } from "../disk/boot-id";
 const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };
 
 /**
- * Returns the index up to which this member may have applied entries that its state doesn't show. The state isn't
- * synced with each write, so written data survives the end of the process but not a power loss.
+ * Returns the index up to which this member may have applied entries that its state doesn't show. The state
+ * isn't synced with each write, so written data survives the end of the process but not a power loss.
  *
  * @param logEnd No entry after it can have been applied.
  */

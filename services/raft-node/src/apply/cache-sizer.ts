@@ -5,7 +5,10 @@ import type { BackgroundPace } from "../disk/background-pace";
 
 /** The memory that the process has for the cache. */
 export interface CacheHeadroom extends Pick<CacheBudget, "bytesMin" | "freeBytes"> {
-  /** How many more bytes the process may allocate before it is short of memory. Negative if it is short already. */
+  /**
+   * How many more bytes the process may allocate before it is short of memory. Negative if it is short
+   * already.
+   */
   readonly headroomBytes: () => number;
 }
 
@@ -20,7 +23,10 @@ export interface CacheSizerDependencies {
 
 const RESIZE_EVERY_MS = 1000;
 
-/** Lets the cache of key-values grow into free memory, and makes it give memory back when the process is short of it. */
+/**
+ * Lets the cache of key-values grow into free memory, and makes it give memory back when the process is short
+ * of it.
+ */
 export class CacheSizer {
   #resizeTimer: Timer | undefined;
   #evictionTimer: Timer | undefined;
@@ -31,7 +37,9 @@ export class CacheSizer {
     this.resume();
   }
 
-  /** Shrinks the cache to its limit, in steps. Must be called after reads, once their responses are encoded. */
+  /**
+   * Shrinks the cache to its limit, in steps. Must be called after reads, once their responses are encoded.
+   */
   trim(): void {
     const { state, background } = this.dependencies;
     if (!state.stateMachine.cache.reclaim()) return;
@@ -59,7 +67,10 @@ export class CacheSizer {
     });
   }
 
-  /** Sets the cache's limit from the free memory. Between the two thresholds the limit doesn't change, so that short-lived garbage doesn't make the cache evict and reload rows. */
+  /**
+   * Sets the cache's limit from the free memory. Between the two thresholds the limit doesn't change, so that
+   * short-lived garbage doesn't make the cache evict and reload rows.
+   */
   #setLimit({ bytesMin, freeBytes, headroomBytes: roomBytes }: CacheHeadroom): void {
     const { cache } = this.dependencies.state.stateMachine;
     if (cache !== this.#limitedCache) cache.limit = bytesMin;

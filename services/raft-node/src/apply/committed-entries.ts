@@ -4,8 +4,8 @@ import { UnsupportedVersionError, type Command, type CommittedEntry } from "@quo
 import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
 
 /**
- * Decodes an entry for the state machine. An entry that can't be decoded changes nothing. This is the same on every
- * member, because all have the same bytes. Its proposer gets an empty list of results.
+ * Decodes an entry for the state machine. An entry that can't be decoded changes nothing. This is the same on
+ * every member, because all have the same bytes. Its proposer gets an empty list of results.
  *
  * @throws {UnsupportedVersionError} only newer builds know the kind of the entry.
  */

@@ -1,9 +1,10 @@
 /**
  * Decides when a member deletes the next rows of a compaction.
  *
- * All members apply a compaction at the same moment. If all of them deleted its rows at once and at full speed, no member would be left to
- * serve the writes of that moment quickly. So a member that takes writes waits for a random delay, and then spends only a small share of
- * its time on the rows. It hurries if somebody needs the result.
+ * All members apply a compaction at the same moment. If all of them deleted its rows at once and at full
+ * speed, no member would be left to serve the writes of that moment quickly. So a member that takes writes
+ * waits for a random delay, and then spends only a small share of its time on the rows. It hurries if
+ * somebody needs the result.
  */
 import type { StoreCondition } from "@quorate/state-machine";
 
@@ -22,10 +23,14 @@ const PAUSE_FACTOR = 15;
 const PACED_MS_MAX = 60_000;
 /** A member that has applied nothing for this long is idle, and compacts at full speed. */
 const IDLE_MS = 500;
-/** Above this fraction of the quota, compaction runs at full speed: freeing space matters more than latency. */
+/**
+ * Above this fraction of the quota, compaction runs at full speed: freeing space matters more than latency.
+ */
 const PACED_QUOTA_MAX = 0.5;
 
-/** Paces the physical compaction, as `CompactionPaceOptions` describes. All times are monotonic milliseconds. */
+/**
+ * Paces the physical compaction, as `CompactionPaceOptions` describes. All times are monotonic milliseconds.
+ */
 export class CompactionPace {
   #startedAt = -Infinity;
   #nextStepAt = -Infinity;
@@ -37,7 +42,10 @@ export class CompactionPace {
     this.#appliedAt = now;
   }
 
-  /** Starts the pacing of a new compaction. It isn't called while an earlier compaction is unfinished: the new one then continues on that one's schedule. */
+  /**
+   * Starts the pacing of a new compaction. It isn't called while an earlier compaction is unfinished: the new
+   * one then continues on that one's schedule.
+   */
   begin(now: number): void {
     this.#startedAt = now;
     this.#nextStepAt = now + this.options.phase * SPREAD_MS;
@@ -47,7 +55,10 @@ export class CompactionPace {
     this.#nextStepAt = now + PAUSE_FACTOR * (now - startedAt);
   }
 
-  /** Returns the time until the next step, or until this is to be asked again. `undefined`: work at full speed. */
+  /**
+   * Returns the time until the next step, or until this is to be asked again. `undefined`: work at full
+   * speed.
+   */
   waitMs(now: number, { storedBytes, alarms, reliefRevision }: StoreCondition): number | undefined {
     const needsSpace =
       storedBytes > PACED_QUOTA_MAX * this.options.quotaBytes ||

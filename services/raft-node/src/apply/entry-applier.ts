@@ -1,22 +1,24 @@
 /**
  * Applies committed entries to the state, and survives an entry that can't be applied.
  *
- * All members apply the same entries with the same code. So a request that meets a bug throws on every member. The usual reaction to an
- * exception is to end the process. Here that would end all members one after another, and again at each restart, because the entry stays in
- * the log. A member can't just skip the entry either: another member may have applied it and answered the client, and their states would
- * then differ.
+ * All members apply the same entries with the same code. So a request that meets a bug throws on every
+ * member. The usual reaction to an exception is to end the process. Here that would end all members one after
+ * another, and again at each restart, because the entry stays in the log. A member can't just skip the entry
+ * either: another member may have applied it and answered the client, and their states would then differ.
  *
  * So a member leaves out a request only if the log says that all members do so:
  *
- * 1. The half-applied changes are dropped, all cached state is read again, and the entries are tried one by one.
- * 2. If an entry fails again, this member is *held* at it. It applies nothing more, but still votes and stores the log. It gets a report
- *    into the log that names the failing requests.
+ * 1. The half-applied changes are dropped, all cached state is read again, and the entries are tried one by
+ *    one.
+ * 2. If an entry fails again, this member is *held* at it. It applies nothing more, but still votes and
+ *    stores the log. It gets a report into the log that names the failing requests.
  * 3. If another member has applied the entry, this member gets a snapshot of that member's state.
- * 4. If all members have reported the entry, the reported requests are *void*, and all members apply the rest. The reports stand behind the
- *    held entry in the log, so a held member reads ahead without applying. An operator can decide for members that are down.
+ * 4. If all members have reported the entry, the reported requests are *void*, and all members apply the
+ *    rest. The reports stand behind the held entry in the log, so a held member reads ahead without applying.
+ *    An operator can decide for members that are down.
  *
- * A report is a promise that this member hasn't applied the entry. The `HoldMarker` keeps that promise across a restart: the member doesn't
- * try the entry again before the log has decided.
+ * A report is a promise that this member hasn't applied the entry. The `HoldMarker` keeps that promise across
+ * a restart: the member doesn't try the entry again before the log has decided.
  *
  * Errors of the disk or the memory are not the fault of a request, and still end the process.
  */
@@ -59,9 +61,15 @@ export interface ApplyMemoryLimits {
 
 export interface EntryApplierOptions extends ApplyMemoryLimits {
   readonly memberId: MemberId;
-  /** The index of an entry whose failing requests an operator has decided to void, on behalf of members that are down. */
+  /**
+   * The index of an entry whose failing requests an operator has decided to void, on behalf of members that
+   * are down.
+   */
   readonly voidEntry?: number | undefined;
-  /** Entries up to this index may have been applied already, although the state lacks them: a power loss can undo its last writes. */
+  /**
+   * Entries up to this index may have been applied already, although the state lacks them: a power loss can
+   * undo its last writes.
+   */
   readonly mayHaveAppliedUpTo: number;
 }
 
@@ -75,23 +83,34 @@ export interface EntryApplierDependencies {
   readonly unsentResponseBytes: () => number;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
-  /** Called after each step, and between the batches of one turn. No timer can run meanwhile, so the callback must trigger garbage collection if it is needed. */
+  /**
+   * Called after each step, and between the batches of one turn. No timer can run meanwhile, so the callback
+   * must trigger garbage collection if it is needed.
+   */
   readonly written?: () => void;
 }
 
-/** What the log has decided about a failing entry: the positions of the requests that all members leave out. */
+/**
+ * What the log has decided about a failing entry: the positions of the requests that all members leave out.
+ */
 interface VoidDecision {
   readonly index: number;
   readonly voided: ReadonlySet<number>;
 }
 
-/** Entries that failed when they were applied together. None of their changes remain in the store or in memory. */
+/**
+ * Entries that failed when they were applied together. None of their changes remain in the store or in
+ * memory.
+ */
 interface BatchFailure {
   readonly error: Error;
   readonly messages: readonly ApplyMessage[];
 }
 
-/** The cost at which a batch ends, which is some tens of milliseconds of work. Cost counts rows and bytes touched, because a small entry can read and delete a lot. */
+/**
+ * The cost at which a batch ends, which is some tens of milliseconds of work. Cost counts rows and bytes
+ * touched, because a small entry can read and delete a lot.
+ */
 export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const;
 
 const NOTHING_DECIDED: VoidDecision = { index: 0, voided: new Set() };
@@ -134,7 +153,10 @@ export class EntryApplier {
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
 
-  /** Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold marker in that range. */
+  /**
+   * Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold
+   * marker in that range.
+   */
   onDurable(index: number): void {
     if (this.#holdMarker === undefined || this.#holdMarker.index > index) return;
     this.dependencies.holdMarkers.clear();
@@ -161,8 +183,8 @@ export class EntryApplier {
   #applyOneByOne(messages: readonly ApplyMessage[], batchError: Error | undefined): void {
     for (const [position, message] of messages.entries()) {
       const { index } = message.entries[0]!;
-      // After this member's report the others may have voided the entry. So the log must decide before this member tries it
-      // again.
+      // After this member's report the others may have voided the entry. So the log must decide before this
+      // member tries it again.
       const isReported = this.#holdMarker?.index === index && this.#decision?.index !== index;
       const error = isReported
         ? undefined
@@ -177,8 +199,8 @@ export class EntryApplier {
   }
 
   /**
-   * Returns an error for an entry that has crashed the process several times. Such an entry is tried again only after some of its requests
-   * were voided.
+   * Returns an error for an entry that has crashed the process several times. Such an entry is tried again
+   * only after some of its requests were voided.
    */
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
     const { crashDetector: crashes } = this.dependencies;
@@ -243,7 +265,8 @@ export class EntryApplier {
   #write(batch: AppliedEntries, startedAt: number): void {
     const { state, onApplied: applied, clock, meters } = this.dependencies;
     const { entries, result } = batch;
-    // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must not forget that, so the write is synced.
+    // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must
+    // not forget that, so the write is synced.
     const includesHeldEntry =
       this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
     const appliedAt = clock.now();
@@ -296,8 +319,8 @@ export class EntryApplier {
   }
 
   /**
-   * While an entry is held, it and the entries after it are only read. Raft hands them over again when the entry can be
-   * applied.
+   * While an entry is held, it and the entries after it are only read. Raft hands them over again when the
+   * entry can be applied.
    */
   #readAhead(messages: readonly ApplyMessage[]): void {
     const held = this.#heldEntry!;
@@ -336,7 +359,10 @@ class CrashingEntryError extends Error {
   }
 }
 
-/** Returns the positions of the requests to blame. For an entry that crashes the process that is all of them, because the search for the right one would crash this process too. */
+/**
+ * Returns the positions of the requests to blame. For an entry that crashes the process that is all of them,
+ * because the search for the right one would crash this process too.
+ */
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
   return error instanceof CrashingEntryError
     ? entry.commands.map((_, position) => position)

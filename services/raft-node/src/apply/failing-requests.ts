@@ -5,12 +5,14 @@ import { withVoided } from "./committed-entries";
 import { isRequestFault } from "../disk/corruption";
 import type { FailingRequest } from "../messages/applier-messages";
 
-/** An entry with more failing requests than this is voided as a whole, because each one costs several trials. */
+/**
+ * An entry with more failing requests than this is voided as a whole, because each one costs several trials.
+ */
 const FAILING_MAX = 16;
 
 /**
- * Finds the failing requests of an entry, by trials that write nothing. It searches from the front, because a request
- * may fail only because of an earlier one.
+ * Finds the failing requests of an entry, by trials that write nothing. It searches from the front, because a
+ * request may fail only because of an earlier one.
  *
  * @returns Their positions. All positions, if the entry can't be applied with fewer void requests.
  * @throws The entry fails even without any request, so no request is to blame.
@@ -29,7 +31,9 @@ export function findFailingRequests(state: AppliedState, entry: CommittedEntry):
   return allPositions;
 }
 
-/** Returns the last position of the shortest prefix that fails. `undefined` if the whole entry can be applied. */
+/**
+ * Returns the last position of the shortest prefix that fails. `undefined` if the whole entry can be applied.
+ */
 function firstFailing(state: AppliedState, entry: CommittedEntry): number | undefined {
   const fails = (length: number): boolean => {
     try {
@@ -70,7 +74,10 @@ export function describeRequests(
   });
 }
 
-/** Adds up the bytes of the keys and values in a request. Requests of all kinds name these fields `key` and `value`, at any depth. */
+/**
+ * Adds up the bytes of the keys and values in a request. Requests of all kinds name these fields `key` and
+ * `value`, at any depth.
+ */
 function measure(
   part: unknown,
   sizes: { keys: number; values: number; first: Uint8Array | undefined },

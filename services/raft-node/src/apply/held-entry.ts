@@ -12,8 +12,8 @@ const KINDS_THAT_KEEP_VOTERS: readonly MembershipChange["kind"][] = ["publish", 
 /**
  * An entry that this member can't apply. The member reads the following entries, to find the decision on it.
  *
- * Nothing is decided before this member's own report is in the log. Reports before that one may come from an earlier
- * start.
+ * Nothing is decided before this member's own report is in the log. Reports before that one may come from an
+ * earlier start.
  */
 export class HeldEntry {
   readonly #reports: ApplyReports;
@@ -31,7 +31,10 @@ export class HeldEntry {
     this.#readUpTo = report.index - 1;
   }
 
-  /** How far this member has read ahead: the index of the last entry read, and how many entries from the held one up to it change the voters. */
+  /**
+   * How far this member has read ahead: the index of the last entry read, and how many entries from the held
+   * one up to it change the voters.
+   */
   get readAhead(): { readonly readUpTo: number; readonly changes: number } {
     return { readUpTo: this.#readUpTo, changes: this.#voterChanges };
   }

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { CorruptJsonError, readJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
-/** A durable record of the entry that this member has reported as one that it can't apply, with the attempt number of its last report. */
+/**
+ * A durable record of the entry that this member has reported as one that it can't apply, with the attempt
+ * number of its last report.
+ */
 export interface HoldMarker {
   readonly index: number;
   readonly attempt: number;
@@ -12,7 +15,11 @@ export interface HoldMarker {
   readonly mayHaveApplied: boolean;
 }
 
-/** Stores the hold marker. A member that has reported an entry must not try it again before the log allows it, not even after a restart or on another state. Because of the report the other members may have voided the entry. */
+/**
+ * Stores the hold marker. A member that has reported an entry must not try it again before the log allows it,
+ * not even after a restart or on another state. Because of the report the other members may have voided the
+ * entry.
+ */
 export interface HoldMarkerStore {
   read(): HoldMarker | undefined;
   /** Writes the marker. It is durable when this returns. */
@@ -34,7 +41,10 @@ export class FileHoldMarkerStore implements HoldMarkerStore {
     this.#path = join(directory, HOLD_FILE);
   }
 
-  /** @throws {SyntaxError} The file is corrupt. Ignoring it could apply requests that the other members have voided. */
+  /**
+   * @throws {SyntaxError} The file is corrupt. Ignoring it could apply requests that the other members have
+   *   voided.
+   */
   read(): HoldMarker | undefined {
     try {
       return readJsonFile(this.#path, HOLD_JSON);

@@ -3,8 +3,8 @@ import type { CountedKeys, ThreadMeters } from "../meters/thread-meters";
 import type { BackgroundPace } from "../disk/background-pace";
 
 /**
- * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a
- * large range does not block other requests.
+ * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction
+ * that counts a large range does not block other requests.
  */
 export class KeyCounter {
   #isScheduled = false;

@@ -13,13 +13,19 @@ export interface UsageQuery {
 }
 
 interface RunningQuery extends UsageQuery {
-  /** The scan in progress, and the state machine that it reads. It starts again if a snapshot has replaced that one. */
+  /**
+   * The scan in progress, and the state machine that it reads. It starts again if a snapshot has replaced
+   * that one.
+   */
   run?: { readonly stateMachine: unknown; readonly steps: Steps<PrefixSizes> };
 }
 
 const QUERIES_MAX = 16;
 
-/** Measures the sizes of key prefixes in small steps. The queries take turns, so that a long one doesn't block the others. */
+/**
+ * Measures the sizes of key prefixes in small steps. The queries take turns, so that a long one doesn't block
+ * the others.
+ */
 export class UsageQueries {
   readonly #queries: RunningQuery[] = [];
 
@@ -28,7 +34,11 @@ export class UsageQueries {
       /** Read again at each step, because a snapshot replaces the state machine. */
       readonly state: { readonly stateMachine: Pick<StateMachine, "prefixSizes" | "position"> };
       readonly clock: Clock;
-      /** Reports an exception. @returns The text for the requester. */
+      /**
+       * Reports an exception.
+       *
+       * @returns The text for the requester.
+       */
       readonly failed: (error: unknown) => string;
     },
   ) {}

@@ -4,15 +4,21 @@ import type { ApplierMessage, ApplyMessage } from "../messages/applier-messages"
 
 /** How long entries that nobody waits for may stay unapplied, in milliseconds. */
 export const APPLY_DELAY_MS = 20;
-/** Under load, when entries arrive less than `gapMs` apart, they may stay unapplied for the longer `delayMs`. */
+/**
+ * Under load, when entries arrive less than `gapMs` apart, they may stay unapplied for the longer `delayMs`.
+ */
 const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
 /** A batch of this size gains nothing by growing further. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /**
- * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far less than a batch for each, and on a follower nobody waits for them.
+ * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far
+ * less than a batch for each, and on a follower nobody waits for them.
  *
- * Nothing is buffered while a watcher wants events, and neither is the first entry after a pause. Any other message for the applier, such as a read, is sent after the buffered entries, so it sees the same state as without this class. A read may also wait for entries that this member doesn't know as committed yet. Those aren't buffered when they come.
+ * Nothing is buffered while a watcher wants events, and neither is the first entry after a pause. Any other
+ * message for the applier, such as a read, is sent after the buffered entries, so it sees the same state as
+ * without this class. A read may also wait for entries that this member doesn't know as committed yet. Those
+ * aren't buffered when they come.
  */
 export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #entries: Entry[] = [];
@@ -46,7 +52,10 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     this.#flush();
   }
 
-  /** Whether the entries may be buffered: only commands that no client waits for. Other entries, such as a membership change, take effect in Raft only once they are applied. */
+  /**
+   * Whether the entries may be buffered: only commands that no client waits for. Other entries, such as a
+   * membership change, take effect in Raft only once they are applied.
+   */
   #canWait({ awaited: responded, entries }: ApplyMessage): boolean {
     const isAwaited = responded.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
     return !isAwaited && entries.every(({ type }) => type === "command");

@@ -32,7 +32,10 @@ function start(gapMs = 1) {
   const sent: Envelope[] = [];
   const peers = { send: (envelopes: readonly Envelope[]): void => void sent.push(...envelopes) };
   const notices = new CommitNotices({ delayMs: 10 }, { clock: time, peers });
-  /** Returns the messages sent since the last call: receiver, and either commit and number of entries, or the kind. */
+  /**
+   * Returns the messages sent since the last call: receiver, and either commit and number of entries, or the
+   * kind.
+   */
   const taken = (): unknown[] =>
     sent
       .splice(0)

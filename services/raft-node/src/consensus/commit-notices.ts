@@ -8,15 +8,22 @@ export interface CommitNoticesOptions {
 }
 
 /**
- * Sends fewer commit notices while writes are frequent. A notice is an append without entries, which Raft sends after each commit. Notices and their responses would be half of all messages, although the next append tells a follower of the commit as well. So a notice is delayed if that append is likely to come soon. After a rare write it is sent at once, and serializable reads at followers soon see the write.
+ * Sends fewer commit notices while writes are frequent. A notice is an append without entries, which Raft
+ * sends after each commit. Notices and their responses would be half of all messages, although the next
+ * append tells a follower of the commit as well. So a notice is delayed if that append is likely to come
+ * soon. After a rare write it is sent at once, and serializable reads at followers soon see the write.
  *
  * To Raft, a delayed notice looks like a late or lost message. Two kinds of notices are never delayed:
- * - A notice before a message that may rely on the commit. For example, a leader that leaves the cluster names its successor.
- * - A notice about an entry that is not a command. A client that has just changed the membership may ask any member for it.
+ * - A notice before a message that may rely on the commit. For example, a leader that leaves the cluster
+ *   names its successor.
+ * - A notice about an entry that is not a command. A client that has just changed the membership may ask any
+ *   member for it.
  */
 export class CommitNotices {
   readonly #delayed: DelayedMessages;
-  /** For each follower: the last entry that is not a command, and whose commit the follower does not know yet. */
+  /**
+   * For each follower: the last entry that is not a command, and whose commit the follower does not know yet.
+   */
   readonly #urgentIndexes = new Map<MemberId, LogIndex>();
   #entriesSentAt: Instant = -Infinity;
   /** The recent average of the time between two appends with entries. */
@@ -54,8 +61,8 @@ export class CommitNotices {
   }
 
   #updateAverageGap(now: Instant): void {
-    // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause ends the waiting, but about a
-    // dozen frequent writes bring it back.
+    // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause
+    // ends the waiting, but about a dozen frequent writes bring it back.
     const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.delayMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
     this.#entriesSentAt = now;

@@ -49,7 +49,10 @@ export interface ConsensusOptions {
   readonly clusterVersionMax: number;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
-  /** The lineage from the member's record, without the cluster id, which is in its log. Default: no nonce and no ancestors. */
+  /**
+   * The lineage from the member's record, without the cluster id, which is in its log. Default: no nonce and
+   * no ancestors.
+   */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -84,7 +87,8 @@ export interface ConsensusDependencies
   readonly tracer: Tracer;
   readonly start: LogStart;
   /**
-   * The newest entry that the log has lost. The log must reach it again before this member serves; see `start-up.ts`.
+   * The newest entry that the log has lost. The log must reach it again before this member serves; see
+   * `start-up.ts`.
    */
   readonly repairUntil: EntryId | undefined;
   readonly leaderChanged: (leadership: LeadershipChange) => void;
@@ -94,12 +98,17 @@ export interface ConsensusDependencies
   readonly outdated: (why: string) => void;
 }
 
-/** The capacity of the Raft loop's mailbox. It is far above the limits of proposals, reads and windows together, so only a bug reaches it. */
+/**
+ * The capacity of the Raft loop's mailbox. It is far above the limits of proposals, reads and windows
+ * together, so only a bug reaches it.
+ */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 4096;
 /** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
 const COMMIT_NOTICE_DELAY_MS = 20;
-/** How long a read waits for the quickest members before the leader asks the others as well, in milliseconds. */
+/**
+ * How long a read waits for the quickest members before the leader asks the others as well, in milliseconds.
+ */
 const HEARTBEAT_DELAY_MS = 10;
 
 /** The Raft loop with its links to the other members. Messages to it go through the mailbox of the loop. */
@@ -217,8 +226,8 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   /**
-   * Transfers the leadership before an orderly stop, so that nobody has to wait for an election timeout. Resolves when the transfer
-   * has ended, with or without success, or after `withinMs`.
+   * Transfers the leadership before an orderly stop, so that nobody has to wait for an election timeout.
+   * Resolves when the transfer has ended, with or without success, or after `withinMs`.
    */
   transferLeadership(withinMs: number): Promise<void> {
     return new Promise((resolve) => {
@@ -281,7 +290,8 @@ export class Consensus implements ActorRef<RaftMessage> {
         ...options,
         clusterId: start.identity.clusterId,
         initialMembers: listInitialMembers(start, options.members),
-        // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time, an election timeout.
+        // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time,
+        // an election timeout.
         diskStallTicks: options.raft.electionTimeoutTicks,
       },
       {
@@ -338,7 +348,10 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 }
 
-/** Returns the configuration of the applied state or, before the cluster has committed one, the bootstrap configuration. */
+/**
+ * Returns the configuration of the applied state or, before the cluster has committed one, the bootstrap
+ * configuration.
+ */
 export function initialConfiguration({
   membership,
   start,

@@ -18,7 +18,10 @@ export class DelayedMessages {
     this.#timer = new DeadlineTimer(clock, () => this.release(clock.now()));
   }
 
-  /** Delays a message. If it replaces another, it keeps that one's deadline. Otherwise frequent messages would never be sent. */
+  /**
+   * Delays a message. If it replaces another, it keeps that one's deadline. Otherwise frequent messages would
+   * never be sent.
+   */
   delay(envelope: Envelope): void {
     const until = this.#delayed.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
     this.#delayed.set(envelope.to, { envelope, until });

@@ -12,9 +12,9 @@ interface Write {
 }
 
 /**
- * Detects that the disk of this member delays the cluster. While its disk hangs, a leader still sends heartbeats, so no
- * member campaigns against it. But it answers only for entries that it has synced itself. A leader that has already
- * synced these entries serves the cluster better.
+ * Detects that the disk of this member delays the cluster. While its disk hangs, a leader still sends
+ * heartbeats, so no member campaigns against it. But it answers only for entries that it has synced itself. A
+ * leader that has already synced these entries serves the cluster better.
  *
  * Time is counted in ticks, so that the same events always lead to the same decision.
  */
@@ -44,8 +44,9 @@ export class DiskStallDetector {
   /**
    * Counts a tick.
    *
-   * @returns The last index of the oldest write, if its sync is stalled. A member that has synced this index has a disk
-   *   that works. Returned once per `stallTicks`, so that one transfer ends before the next one is tried.
+   * @returns The last index of the oldest write, if its sync is stalled. A member that has synced this index
+   *   has a disk that works. Returned once per `stallTicks`, so that one transfer ends before the next one is
+   *   tried.
    */
   tick(): LogIndex | undefined {
     this.#currentTick += 1;

@@ -8,7 +8,10 @@ import {
 } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/** The header on appends that carries `INDEX=TRACEPARENT` for each entry of a sampled request, separated by commas. */
+/**
+ * The header on appends that carries `INDEX=TRACEPARENT` for each entry of a sampled request, separated by
+ * commas.
+ */
 const TRACES_HEADER = "Quorate-Traces";
 /** How many traced entries a member remembers. A follower that lags further is missing in their traces. */
 const ENTRIES_MAX = 1024;
@@ -32,7 +35,11 @@ export class EntryTraces {
     private readonly tracer: Tracer,
   ) {}
 
-  /** The leader has appended an entry. @param context Set if its request is sampled. */
+  /**
+   * The leader has appended an entry.
+   *
+   * @param context Set if its request is sampled.
+   */
   proposed({ index, term }: EntryId, context: TraceContext | undefined): void {
     if (context === undefined) return;
     this.#proposed.set(index, { term, context });
@@ -81,7 +88,10 @@ export class EntryTraces {
     }
   }
 
-  /** Starts the fsync spans when the log writer receives the write `persistId`, which has entries up to `last`. */
+  /**
+   * Starts the fsync spans when the log writer receives the write `persistId`, which has entries up to
+   * `last`.
+   */
   syncBegins(persistId: number, last: number): void {
     for (const [index, entry] of this.#followerSpans)
       if (index <= last)

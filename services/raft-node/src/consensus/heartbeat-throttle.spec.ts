@@ -25,7 +25,11 @@ class Leader {
     this.respond(C);
   }
 
-  /** Begins a round. @returns Who is asked at once. */
+  /**
+   * Begins a round.
+   *
+   * @returns Who is asked at once.
+   */
   ask(...more: Envelope[]): MemberId[] {
     this.#round += 1;
     const message: Message = { kind: "heartbeat", term: TERM, round: this.#round, commit: 0 as LogIndex };

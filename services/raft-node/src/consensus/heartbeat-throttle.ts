@@ -5,7 +5,9 @@ import { DelayedMessages, type PeerSender } from "./delayed-messages";
 
 export interface HeartbeatThrottleOptions {
   readonly memberId: MemberId;
-  /** How long the quickest members may take to answer before the others are asked as well, in milliseconds. */
+  /**
+   * How long the quickest members may take to answer before the others are asked as well, in milliseconds.
+   */
   readonly delayMs: number;
   /** Every member gets a heartbeat at least this often, in milliseconds. */
   readonly heartbeatMs: number;
@@ -40,7 +42,12 @@ class PeerLatency {
   }
 }
 
-/** Sends fewer heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it. So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was delayed or dropped looks like a late or lost message. */
+/**
+ * Sends fewer heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats,
+ * but only a majority must answer it. So the round goes at once only to the quickest followers that make a
+ * majority with the leader. The other followers get it if those take long, or if they have had no heartbeat
+ * for a while. To Raft, a heartbeat that was delayed or dropped looks like a late or lost message.
+ */
 export class HeartbeatThrottle {
   readonly #latencies = new Map<MemberId, PeerLatency>();
   readonly #delayed: DelayedMessages;
@@ -62,7 +69,10 @@ export class HeartbeatThrottle {
     });
   }
 
-  /** Sets the configuration. In a joint configuration, and if this member is not a voter, no heartbeat is delayed. */
+  /**
+   * Sets the configuration. In a joint configuration, and if this member is not a voter, no heartbeat is
+   * delayed.
+   */
   setConfiguration({ incoming, outgoing }: Configuration): void {
     const { memberId } = this.options;
     const canThrottle = outgoing.length === 0 && incoming.includes(memberId);

@@ -18,28 +18,34 @@ interface CurrentLeader {
 /** A heartbeat counts as late after this many heartbeat intervals. */
 const LATE_HEARTBEAT_FACTOR = 1.5;
 /**
- * Voters campaign one after another. The first waits this long, so that the others have noticed the loss too. Each further voter waits
- * until the one before it should have won.
+ * Voters campaign one after another. The first waits this long, so that the others have noticed the loss too.
+ * Each further voter waits until the one before it should have won.
  */
 const FIRST_CAMPAIGN_MS = 10;
 const NEXT_CAMPAIGN_MS = 40;
 /**
- * Each voter campaigns several times. The first attempt may reach voters that have not noticed the loss yet, and
- * perhaps only one voter's log is long enough. After that the election timeout decides.
+ * Each voter campaigns several times. The first attempt may reach voters that have not noticed the loss yet,
+ * and perhaps only one voter's log is long enough. After that the election timeout decides.
  */
 const CAMPAIGNS_MAX = 5;
-/** The campaign timing after a start. It is slower, because the members start one after another, and a new leader's heartbeats need time to arrive. */
+/**
+ * The campaign timing after a start. It is slower, because the members start one after another, and a new
+ * leader's heartbeats need time to arrive.
+ */
 const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 
 /**
- * Detects the loss of a leader long before the election timeout. When a heartbeat is late, it asks the broker whether
- * the leader still has a subscription. A broker knows at once when a process has ended, because the connection ends.
+ * Detects the loss of a leader long before the election timeout. When a heartbeat is late, it asks the broker
+ * whether the leader still has a subscription. A broker knows at once when a process has ended, because the
+ * connection ends.
  *
  * Invariants:
- * - Only "no responders" counts. A timeout, a response, or a broken connection of this member proves nothing. A paused
- *   or slow process keeps its subscriptions, so a leader never loses its leadership only because of load.
- * - A wrong result is harmless. Members that still get heartbeats refuse their vote, and the leader's next heartbeat
- *   ends the campaign. A broken route between two brokers makes the leader look lost only to the members behind it.
+ * - Only "no responders" counts. A timeout, a response, or a broken connection of this member proves nothing.
+ *   A paused or slow process keeps its subscriptions, so a leader never loses its leadership only because of
+ *   load.
+ * - A wrong result is harmless. Members that still get heartbeats refuse their vote, and the leader's next
+ *   heartbeat ends the campaign. A broken route between two brokers makes the leader look lost only to the
+ *   members behind it.
  */
 export class LeaderLossDetector {
   #currentLeader: CurrentLeader | undefined;
@@ -57,7 +63,9 @@ export class LeaderLossDetector {
       readonly logger: Logger;
       readonly raft: ActorRef<RaftMessage>;
       readonly peers: {
-        /** Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none. */
+        /**
+         * Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none.
+         */
         probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void;
       };
       /** Called with each heartbeat of the leader. */
@@ -76,7 +84,11 @@ export class LeaderLossDetector {
     if (leader !== undefined || term !== this.#lostLeaderTerm) this.#campaignTimer?.cancel();
   }
 
-  /** Schedules early campaigns at the start of this member. If the whole cluster has just started there is no leader, and the voters need not wait for their election timeouts. A campaign against a live leader is harmless, because the other members refuse their votes. */
+  /**
+   * Schedules early campaigns at the start of this member. If the whole cluster has just started there is no
+   * leader, and the voters need not wait for their election timeouts. A campaign against a live leader is
+   * harmless, because the other members refuse their votes.
+   */
   started(term: Term): void {
     const { firstMs, nextMs, campaignsMax } = AFTER_START;
     const { rank, count } = this.#rankAmong(this.dependencies.voters());
@@ -85,7 +97,10 @@ export class LeaderLossDetector {
     this.#campaignAfter(firstMs + rank * nextMs, count * nextMs, term, campaignsMax);
   }
 
-  /** Records a heartbeat of the leader. Other messages don't count, because only heartbeats come at regular times. */
+  /**
+   * Records a heartbeat of the leader. Other messages don't count, because only heartbeats come at regular
+   * times.
+   */
   onMessages(from: MemberId, messages: readonly Message[]): void {
     if (from !== this.#currentLeader?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
@@ -139,7 +154,10 @@ export class LeaderLossDetector {
     this.#campaignAfter(FIRST_CAMPAIGN_MS + rank * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
   }
 
-  /** Returns this member's rank in the order in which voters campaign, so that they don't split the vote. `rank` is -1 if it is not among `voters`. */
+  /**
+   * Returns this member's rank in the order in which voters campaign, so that they don't split the vote.
+   * `rank` is -1 if it is not among `voters`.
+   */
   #rankAmong(voters: readonly MemberId[]): { readonly rank: number; readonly count: number } {
     const inOrder = [...voters].sort((a, b) => (a < b ? -1 : 1));
     return { rank: inOrder.indexOf(this.options.memberId), count: inOrder.length };

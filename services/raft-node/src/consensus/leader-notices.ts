@@ -28,8 +28,8 @@ export interface LeaderNoticesDependencies {
 }
 
 /**
- * Publishes the current leader: on every change, and when an empty message on the same subject asks for it. A notice
- * also holds the sender's name and client URLs, so that every member can list all members.
+ * Publishes the current leader: on every change, and when an empty message on the same subject asks for it. A
+ * notice also holds the sender's name and client URLs, so that every member can list all members.
  */
 export class LeaderNotices {
   /** Attributes from the notices of the members, or from the options. */
@@ -62,7 +62,10 @@ export class LeaderNotices {
     for (const id of this.#members.keys()) if (!ids.has(id)) this.#members.delete(id);
   }
 
-  /** Must be called before this member answers any request: its first notice tells the clients that it no longer leads. */
+  /**
+   * Must be called before this member answers any request: its first notice tells the clients that it no
+   * longer leads.
+   */
   start(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.leader, ({ payload, reply }) => {
@@ -115,7 +118,10 @@ export class LeaderNotices {
     this.dependencies.transport.publish(subject, notice);
   }
 
-  /** The members as the options give them. A member that joins knows none, and must not list itself as the whole cluster. */
+  /**
+   * The members as the options give them. A member that joins knows none, and must not list itself as the
+   * whole cluster.
+   */
   #initialMembers(): NodeMember[] {
     if (this.options.members.length === 0) return [];
     return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));

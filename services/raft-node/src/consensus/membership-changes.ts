@@ -34,8 +34,8 @@ const NO_REQUESTER: Requester = { respond: () => undefined, span: undefined };
 const SUCCESS_RESPONSE = encodeResults([{ ok: true, bytes: EMPTY_BYTES }]);
 
 /**
- * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
- * refuse, and name the leader.
+ * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other
+ * members refuse, and name the leader.
  */
 export class MembershipChanges {
   readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
@@ -63,9 +63,12 @@ export class MembershipChanges {
   }
 
   /**
-   * Proposes the entries that a leader needs before it takes writes: the initial members of a new cluster, the revision jump of a restored or forced one, and the raise of an old cluster version. Members that join later read the initial members there, and apply all changes from there on.
+   * Proposes the entries that a leader needs before it takes writes: the initial members of a new cluster,
+   * the revision jump of a restored or forced one, and the raise of an old cluster version. Members that join
+   * later read the initial members there, and apply all changes from there on.
    *
-   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is not applied yet, and an entry that no member can apply is voided.
+   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses
+   * it while another change is not applied yet, and an entry that no member can apply is voided.
    */
   prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
     const change = established ? this.#dueChange() : undefined;
@@ -108,7 +111,8 @@ export class MembershipChanges {
     if (order.kind === "site" || order.kind === "witness")
       return requester.respond(encodeRefusalResponse("malformed", view));
     const { change } = order.request;
-    // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of a stopped member.
+    // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of
+    // a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "jump" ||
@@ -123,7 +127,8 @@ export class MembershipChanges {
     if (status.role === "leader") {
       if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
         return requester.respond(encodeRefusalResponse("configuration-pending", view));
-      // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
+      // A member that lags behind repeats this request. One more entry each time could keep it behind for
+      // ever.
       if (change.kind === "publish" && isPublished(change, this.#membership))
         return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
@@ -138,8 +143,8 @@ export class MembershipChanges {
   }
 
   /**
-   * Transfers the leadership to `preferred`, or else to the reachable voter with the longest log. Does nothing if this
-   * member does not lead.
+   * Transfers the leadership to `preferred`, or else to the reachable voter with the longest log. Does
+   * nothing if this member does not lead.
    *
    * @param settled Called once, at the latest when Raft gives the transfer up.
    * @param synced The index that the target must have synced.
@@ -194,7 +199,8 @@ function encodeFailure(code: LeaderRefusal): Uint8Array {
 }
 
 /**
- * Picks the transfer target: the reachable voter with the longest log. A voter that needs a snapshot can't lead.
+ * Picks the transfer target: the reachable voter with the longest log. A voter that needs a snapshot can't
+ * lead.
  *
  * @param synced The index that the target must have synced.
  * @returns `undefined` if this member does not lead, or no voter can take over.

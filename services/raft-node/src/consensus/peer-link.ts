@@ -23,7 +23,10 @@ export interface PeerLinkOptions {
   readonly incarnation: number;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
-  /** Bytes of entries after which a publish is split. Keeps it small enough that the transport never has to fragment it. */
+  /**
+   * Bytes of entries after which a publish is split. Keeps it small enough that the transport never has to
+   * fragment it.
+   */
   readonly publishBytesMax: number;
   /** The highest cluster version that this member can apply. */
   readonly clusterVersionMax: number;
@@ -39,11 +42,17 @@ export interface PeerLinkDependencies {
   readonly onRemoved: (by: MemberId) => void;
   /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
-  /** Called when the member `by` knows a later start of this member, or a different start with the same number. So this member's disk was rolled back, and has lost the votes and entries of that start. */
+  /**
+   * Called when the member `by` knows a later start of this member, or a different start with the same
+   * number. So this member's disk was rolled back, and has lost the votes and entries of that start.
+   */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly onMessages: (from: MemberId, messages: readonly Message[]) => void;
-  /** Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not see them. */
+  /**
+   * Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not
+   * see them.
+   */
   readonly integrity: {
     /** Returns the report to send with a heartbeat response. */
     currentReport(): IntegrityMessage;
@@ -60,16 +69,20 @@ interface KnownSender {
   readonly clusterVersionMax: number;
 }
 
-/** What an envelope tells its receiver about the receiver itself: that it was removed, or which of its starts the sender knows. */
+/**
+ * What an envelope tells its receiver about the receiver itself: that it was removed, or which of its starts
+ * the sender knows.
+ */
 type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
 /** The kinds of message that a member sends while it looks for a leader. */
 const LEADER_SEARCH_KINDS: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
 
 /**
- * Sends Raft messages over the broker, one publish per peer and turn. A received envelope is accepted only if cluster,
- * receiver and version fit. Its sender must match the `<from>` token of the subject, which the broker's
- * permissions guarantee. It must also come from the newest start of the sender that this member knows.
+ * Sends Raft messages over the broker, one publish per peer and turn. A received envelope is accepted only if
+ * cluster, receiver and version fit. Its sender must match the `<from>` token of the subject, which the
+ * broker's permissions guarantee. It must also come from the newest start of the sender that this member
+ * knows.
  */
 export class PeerLink {
   readonly traffic = new PeerTraffic();
@@ -114,8 +127,8 @@ export class PeerLink {
   }
 
   /**
-   * Returns the highest cluster version that `member` can apply, from its newest start. `undefined` if no message of it
-   * has come yet.
+   * Returns the highest cluster version that `member` can apply, from its newest start. `undefined` if no
+   * message of it has come yet.
    */
   clusterVersionMaxOf(member: MemberId): number | undefined {
     return this.#senders.get(member)?.clusterVersionMax;
@@ -188,7 +201,9 @@ export class PeerLink {
     return isSent;
   }
 
-  /** Encodes an envelope into a reused buffer. That is safe because the transport copies the bytes at once. */
+  /**
+   * Encodes an envelope into a reused buffer. That is safe because the transport copies the bytes at once.
+   */
   #encodeEnvelope(
     to: MemberId,
     messages: readonly Message[],
@@ -229,8 +244,9 @@ export class PeerLink {
       return this.#drop(inbound.subject, "its format is unknown: the sender may run a newer build");
     if (envelope.knownStart !== undefined) return this.#checkForRollback(envelope, envelope.knownStart);
     if (envelope.receiverRemoved === true) return this.dependencies.onRemoved(from);
-    // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
-    // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
+    // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets
+    // the reason why it finds none. Its other messages may still be useful, such as the last appends of a
+    // leader that removed itself.
     const seeksLeader =
       messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));
     if (seeksLeader && this.#removed.has(from)) {
@@ -243,7 +259,10 @@ export class PeerLink {
     this.dependencies.raft.tell({ kind: "peer", from, incarnation, messages });
   }
 
-  /** Returns why the envelope must be dropped, or `undefined` if it is accepted. Also records a newer start of its sender. */
+  /**
+   * Returns why the envelope must be dropped, or `undefined` if it is accepted. Also records a newer start of
+   * its sender.
+   */
   #findDropReason(envelope: PeerEnvelope, subject: string): string | undefined {
     const { clusterId, memberId } = this.options;
     if (envelope.clusterId !== clusterId) return `it belongs to cluster ${hexId(envelope.clusterId)}`;
@@ -262,8 +281,8 @@ export class PeerLink {
       return undefined;
     }
     if (incarnation === sender.incarnation && bootNonce === sender.bootNonce) return undefined;
-    // The envelope is not from the newest known start of its sender. It may just be late. But if that process still runs, it must learn why
-    // its messages are dropped, so it is told which start this member knows.
+    // The envelope is not from the newest known start of its sender. It may just be late. But if that process
+    // still runs, it must learn why its messages are dropped, so it is told which start this member knows.
     const knownStart = { incarnation: sender.incarnation, bootNonce: sender.bootNonce };
     if (envelope.knownStart === undefined) this.#publish(envelope.from, [], undefined, { knownStart });
     return incarnation < sender.incarnation
@@ -274,7 +293,8 @@ export class PeerLink {
   #checkForRollback({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
     const isThisStart = known.incarnation === incarnation && known.bootNonce === bootNonce;
-    // Only a sender with this cluster's nonce is trusted. Another one may remember a member with the same id from before a restore.
+    // Only a sender with this cluster's nonce is trusted. Another one may remember a member with the same id
+    // from before a restore.
     const isTrusted = mark === (this.options.mark ?? mark);
     if (known.incarnation >= incarnation && !isThisStart && isTrusted) this.dependencies.rolledBack?.(from);
   }

@@ -21,7 +21,11 @@ interface DispatchedRead extends Requester {
 /** A read that the applier already answers while the leader's heartbeat round is still under way. */
 interface EarlyRead {
   readonly id: number;
-  /** The id of the early request to the applier. It differs from `id`, under which the read may be sent again. Two threads may answer the early request, and the second response must not be taken for that of the repeated read. */
+  /**
+   * The id of the early request to the applier. It differs from `id`, under which the read may be sent again.
+   * Two threads may answer the early request, and the second response must not be taken for that of the
+   * repeated read.
+   */
   readonly earlyRequestId: number;
   /** The early response, and the applied index of the state from which it was read. */
   response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
@@ -39,8 +43,9 @@ export interface ReadCounts {
 const SLOW_MS = 500;
 
 /**
- * Read requests that wait for their response. A linearizable read needs a read index from Raft, and then a response from a state that has
- * applied that index. If only one read waits, the applier answers it while Raft is still confirming the index, so the two waits overlap.
+ * Read requests that wait for their response. A linearizable read needs a read index from Raft, and then a
+ * response from a state that has applied that index. If only one read waits, the applier answers it while
+ * Raft is still confirming the index, so the two waits overlap.
  */
 export class PendingReads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
@@ -75,7 +80,8 @@ export class PendingReads {
   }
 
   /**
-   * Lets the applier answer a read before its read index is known. If that response turns out to be from a state before the read index, the read is sent to the applier again.
+   * Lets the applier answer a read before its read index is known. If that response turns out to be from a
+   * state before the read index, the read is sent to the applier again.
    *
    * @param id The only read that waits.
    */
@@ -165,7 +171,10 @@ export class PendingReads {
     reading.respond(bytes);
   }
 
-  /** Completes an early read once both its response and its read index are there. If the response is too old, the read is sent again. */
+  /**
+   * Completes an early read once both its response and its read index are there. If the response is too old,
+   * the read is sent again.
+   */
   #settleEarly({ id, response }: EarlyRead): void {
     const reading = this.#dispatched.get(id);
     if (reading === undefined || response === undefined) return;

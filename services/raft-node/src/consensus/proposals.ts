@@ -10,14 +10,18 @@ interface PendingProposal extends Requester {
 }
 
 /**
- * Proposals that this member has accepted as leader, until they are answered. If the entry that is applied at a
- * proposal's index has the proposal's term, that entry is the proposal. If the term differs, another entry has replaced
- * the proposal, which then certainly has no effect.
+ * Proposals that this member has accepted as leader, until they are answered. If the entry that is applied at
+ * a proposal's index has the proposal's term, that entry is the proposal. If the term differs, another entry
+ * has replaced the proposal, which then certainly has no effect.
  */
 export class Proposals {
   /** Proposals that Raft has neither accepted nor refused yet, by id. */
   readonly #submitted = new Map<number, Requester>();
-  /** Accepted proposals by index, sorted by term. An index has several proposals if this member lost its entry and then led again. Until the index is committed, another member may still have the older entry and get it committed (thesis §3.6.2). So its outcome stays open. */
+  /**
+   * Accepted proposals by index, sorted by term. An index has several proposals if this member lost its entry
+   * and then led again. Until the index is committed, another member may still have the older entry and get
+   * it committed (thesis §3.6.2). So its outcome stays open.
+   */
   readonly #pending = new Map<LogIndex, PendingProposal[]>();
   /** Measured proposals that are not synced on this member's disk yet. */
   #unsynced: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
@@ -99,7 +103,10 @@ export class Proposals {
     return pendingResponses;
   }
 
-  /** Drops the proposals up to `index`, which a snapshot includes. Their outcome is not known here, so the senders get no response. */
+  /**
+   * Drops the proposals up to `index`, which a snapshot includes. Their outcome is not known here, so the
+   * senders get no response.
+   */
   forgetUpTo(index: LogIndex): void {
     for (const [pendingIndex, sameIndex] of this.#pending) {
       if (pendingIndex > index) continue;
@@ -137,8 +144,8 @@ function supersede(pending: PendingProposal): void {
 function encodeRefusal(reason: RefusalReason, view: LeadershipView): Uint8Array {
   switch (reason) {
     case "transferring":
-      // Another member is about to lead, and this one does not know whether it already does. So the gateway must ask the
-      // others.
+      // Another member is about to lead, and this one does not know whether it already does. So the gateway
+      // must ask the others.
       return encodeRefusalResponse("not-leader", { term: view.term, leader: undefined });
     case "not-established":
       return encodeRefusalResponse("configuration-pending", view);

@@ -54,7 +54,10 @@ export interface RaftActorDependencies {
   readonly repaired: (last: EntryId) => void;
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
-  /** Tracks lease expiry. It is called directly, without a mailbox: when a leadership ends, it must know before anything else happens. */
+  /**
+   * Tracks lease expiry. It is called directly, without a mailbox: when a leadership ends, it must know
+   * before anything else happens.
+   */
   readonly lessor: Pick<LeaseKeeper, "handle">;
   /** Enforces the space quota. It is called directly, because it checks each proposal. */
   readonly quota: Pick<SpaceAlarm, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
@@ -75,8 +78,8 @@ export interface RaftActorDependencies {
 }
 
 /**
- * The Raft loop. It passes every message to the Raft core. Once the mailbox is empty it performs the effects of the
- * whole turn in order. It never waits, because disk and state belong to other actors.
+ * The Raft loop. It passes every message to the Raft core. Once the mailbox is empty it performs the effects
+ * of the whole turn in order. It never waits, because disk and state belong to other actors.
  */
 export class RaftActor implements Actor<RaftMessage> {
   readonly #proposals = new Proposals();
@@ -299,8 +302,9 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #read(message: Extract<RaftMessage, { kind: "read" }>): void {
     const { serializable, minRevision = 0, request, requester } = message;
-    // A serializable read must not show an older revision than its gateway has already answered with (`minRevision`). If this member is
-    // behind that revision, the read asks for a read index like a linearizable one.
+    // A serializable read must not show an older revision than its gateway has already answered with
+    // (`minRevision`). If this member is behind that revision, the read asks for a read index like a
+    // linearizable one.
     if (serializable && minRevision <= this.#position.revision)
       return this.#reads.serializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);

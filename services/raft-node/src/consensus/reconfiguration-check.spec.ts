@@ -14,7 +14,10 @@ const addLearner: MembershipChange = { kind: "add", member: member(9), role: "le
 const remove = (number: number): MembershipChange => ({ kind: "remove", id: id(number) });
 const promote = (number: number): MembershipChange => ({ kind: "promote", id: id(number) });
 
-/** A leader, n1, with 100 entries. `down` members do not answer now, `silent` ones never have, `restored` ones need a snapshot. */
+/**
+ * A leader, n1, with 100 entries. `down` members do not answer now, `silent` ones never have, `restored` ones
+ * need a snapshot.
+ */
 function leader(
   voters: number,
   options: {

@@ -14,14 +14,15 @@ import type { LeaderRefusal } from "@quorate/wire";
 const LEARNER_READY_FRACTION = 0.9;
 
 /**
- * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that was just added counts as down,
- * so an unhealthy cluster gets no further voter. A change that is invalid in itself passes here, because every member refuses it when it
- * applies the entry.
+ * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that
+ * was just added counts as down, so an unhealthy cluster gets no further voter. A change that is invalid in
+ * itself passes here, because every member refuses it when it applies the entry.
  *
  * @param status The status of the leader.
- * @param started The members that have published their client URLs, which proves that they have run. A new leader can't tell that from its
- *   own contacts if such a member is down.
- * @param unnamed The added members that haven't published their names. They may not know yet that they are members.
+ * @param started The members that have published their client URLs, which proves that they have run. A new
+ *   leader can't tell that from its own contacts if such a member is down.
+ * @param unnamed The added members that haven't published their names. They may not know yet that they are
+ *   members.
  * @returns The reason to refuse the change, or `undefined`.
  */
 export function checkReconfiguration(
@@ -42,7 +43,8 @@ export function checkReconfiguration(
 
   const { memberId, peers, witness } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
-  // A leader that leaves sends no more entries. A member without the entry that adds it never campaigns, and the others may be unable to.
+  // A leader that leaves sends no more entries. A member without the entry that adds it never campaigns, and
+  // the others may be unable to.
   const isLeaderLeaving = !result.configuration.incoming.includes(memberId);
   const matchNeeded = (id: MemberId): number => (isLeaderLeaving && unnamed.includes(id) ? status.commit : 1);
   const isStarted = (id: MemberId): boolean =>
@@ -61,7 +63,10 @@ function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStat
   return !isHealthy(peer) || (peer?.match ?? 0) < last.index * LEARNER_READY_FRACTION;
 }
 
-/** Whether a member answers and does not wait for a snapshot. Without the snapshot it acknowledges nothing, and can't lead. */
+/**
+ * Whether a member answers and does not wait for a snapshot. Without the snapshot it acknowledges nothing,
+ * and can't lead.
+ */
 function isHealthy(peer: PeerStatus | undefined): boolean {
   return peer !== undefined && peer.active && peer.state !== "snapshot";
 }

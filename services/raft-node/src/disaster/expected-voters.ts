@@ -1,11 +1,18 @@
-/** A recovery leaves a cluster of one voter, and that cluster would call itself healthy. So `quorate recover` records how many voters there were, and the recovered member reports the missing ones until they are back, or the operator has lowered the number. */
+/**
+ * A recovery leaves a cluster of one voter, and that cluster would call itself healthy. So `quorate recover`
+ * records how many voters there were, and the recovered member reports the missing ones until they are back,
+ * or the operator has lowered the number.
+ */
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setAlignedInterval, hasErrorCode, type Clock, type Timer } from "@quorate/base";
 import { ID, parseStoredJson, tryReadJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
-/** The file with the expected number of voters. Files that begin with `recovery.` stay when a raft-node's data are quarantined. */
+/**
+ * The file with the expected number of voters. Files that begin with `recovery.` stay when a raft-node's data
+ * are quarantined.
+ */
 const FILE = "recovery.voters.json";
 export const VOTERS_FORMAT = 1;
 const VOTERS_JSON = {
@@ -15,7 +22,8 @@ const VOTERS_JSON = {
 const CHECK_MS = 1000;
 
 /**
- * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id waits for voters.
+ * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id
+ * waits for voters.
  *
  * @param directory The `--data-dir`.
  */
@@ -36,7 +44,10 @@ export class ExpectedVoters implements Disposable {
   readonly #timer: Timer | undefined;
   #isChecking = false;
 
-  /** @param voters Their number, or `undefined` while the member's state still lists those from before the recovery. */
+  /**
+   * @param voters Their number, or `undefined` while the member's state still lists those from before the
+   *   recovery.
+   */
   constructor(
     private readonly options: { readonly directory: string; readonly clusterId: bigint },
     private readonly dependencies: { readonly clock: Clock; readonly voters: () => number | undefined },

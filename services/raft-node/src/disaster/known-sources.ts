@@ -1,10 +1,13 @@
 /**
- * What a member remembers for `quorate recover`: where its backups are, and which files open them and the witness.
+ * What a member remembers for `quorate recover`: where its backups are, and which files open them and the
+ * witness.
  *
- * On the day of a disaster the backup agent may be down, on another machine, or unknown to the operator. But it reports to every member each
- * second, so each member keeps those reports on its disk. They hold paths, and never a secret.
+ * On the day of a disaster the backup agent may be down, on another machine, or unknown to the operator. But
+ * it reports to every member each second, so each member keeps those reports on its disk. They hold paths,
+ * and never a secret.
  *
- * The file also names some backups of each target, so that an agent can tell a target that has lost them from a new one.
+ * The file also names some backups of each target, so that an agent can tell a target that has lost them from
+ * a new one.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -22,11 +25,20 @@ import { parseStoredJson, readJsonFile, formatStoredJson } from "@quorate/storag
 import * as z from "zod";
 
 export const SOURCES_FORMAT = 1;
-/** The most backup targets that the file keeps. It needs a limit because an agent without a confirmed backup replaces no earlier report. */
+/**
+ * The most backup targets that the file keeps. It needs a limit because an agent without a confirmed backup
+ * replaces no earlier report.
+ */
 const TARGETS_MAX = 8;
-/** The most entries in `seen`. Each agent and each `backup now --target` adds one, and the least recently reported are dropped. */
+/**
+ * The most entries in `seen`. Each agent and each `backup now --target` adds one, and the least recently
+ * reported are dropped.
+ */
 const SEEN_TARGETS_MAX = 24;
-/** The shortest time between saves if only the revision has changed, which it does each second. A new target is saved at once. */
+/**
+ * The shortest time between saves if only the revision has changed, which it does each second. A new target
+ * is saved at once.
+ */
 const SAVE_REVISION_MS = 5000;
 const TEXT = z.string().max(4096);
 
@@ -80,8 +92,9 @@ export function readSources(directory: string): KnownSources {
 }
 
 /**
- * Returns the known backups after a report, the newest first. Others are forgotten only once this agent has evidence of a backup that reaches
- * as far. An agent that starts beside a stale survivor has none, and must not hide the backups with the missing writes.
+ * Returns the known backups after a report, the newest first. Others are forgotten only once this agent has
+ * evidence of a backup that reaches as far. An agent that starts beside a stale survivor has none, and must
+ * not hide the backups with the missing writes.
  */
 export function withReport(
   known: readonly KnownBackups[],
@@ -126,7 +139,8 @@ export class SourcesFile implements AsyncDisposable {
     } catch {
       this.#saved = { backups: [] }; // the next report replaces the file
     }
-    // If the data were copied to form a cluster of another name, the old cluster's backups don't belong to it.
+    // If the data were copied to form a cluster of another name, the old cluster's backups don't belong to
+    // it.
     const isOwn = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
     const backups = this.#saved.backups.filter(isOwn);
     const seen = this.#saved.seen?.filter(isOwn);

@@ -37,12 +37,16 @@ export class AppliedState {
 
   /** Reads all cached state from the database again. */
   reload(): void {
-    // The reader thread could miss rows that an undo moves back. The applier answers all reads alone from then on.
+    // The reader thread could miss rows that an undo moves back. The applier answers all reads alone from
+    // then on.
     if (isUnfinished(this.store)) this.dependencies.share?.close();
     this.#stateMachine = this.#load();
   }
 
-  /** Creates the state machine. First it undoes the steps of an entry that a crash or an exception has interrupted. */
+  /**
+   * Creates the state machine. First it undoes the steps of an entry that a crash or an exception has
+   * interrupted.
+   */
   #load(): StateMachine {
     const { store } = this;
     while (isUnfinished(store)) {
@@ -62,7 +66,9 @@ export class AppliedState {
     return new StateMachine(this.options, { view: store, onKey: this.queues.sawKey });
   }
 
-  /** Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied. */
+  /**
+   * Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied.
+   */
   install(index: LogIndex, installed: () => void): void {
     this.storage.install(index, () => {
       this.reload();

@@ -2,15 +2,23 @@ import type { Clock, Scheduler, Timer } from "@quorate/base";
 
 /** How long each request makes the member count as busy. So from 50 requests a second on it is never idle. */
 const BUSY_MS = 20;
-/** The member counts as idle at the latest this long after its last request. That is longer than a follower buffers entries: see `ApplyBatcher`. */
+/**
+ * The member counts as idle at the latest this long after its last request. That is longer than a follower
+ * buffers entries: see `ApplyBatcher`.
+ */
 const BUSY_MS_MAX = 200;
-/** While memory is full, all hashes, snapshots and backups together take one step in this time. The threads collect its garbage meanwhile. */
+/**
+ * While memory is full, all hashes, snapshots and backups together take one step in this time. The threads
+ * collect its garbage meanwhile.
+ */
 const SHARED_STEP_MS = 10;
 
 /**
  * Paces the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
  *
- * Each job works in steps of a millisecond or two, so a client never waits long for the thread. While the member is busy, a job also pauses after each step, which leaves most of the CPU to the clients. While it is idle, the job goes on at once. So a few health checks slow a job down only a little.
+ * Each job works in steps of a millisecond or two, so a client never waits long for the thread. While the
+ * member is busy, a job also pauses after each step, which leaves most of the CPU to the clients. While it is
+ * idle, the job goes on at once. So a few health checks slow a job down only a little.
  */
 export class BackgroundPace {
   #busyUntil = -Infinity;
@@ -36,7 +44,10 @@ export class BackgroundPace {
     return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
   }
 
-  /** Returns the pause before the next step of a job that reads the whole state. While memory is full, all such jobs share one schedule, and each call reserves its next free slot. */
+  /**
+   * Returns the pause before the next step of a job that reads the whole state. While memory is full, all
+   * such jobs share one schedule, and each call reserves its next free slot.
+   */
   reserveBulkPauseMs(): number {
     const { clock, isMemoryFull } = this.dependencies;
     if (isMemoryFull?.() !== true) return this.pauseMs;

@@ -8,7 +8,10 @@ export interface DetectedCorruption {
   readonly why: string;
 }
 
-/** Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it was not translated. */
+/**
+ * Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it
+ * was not translated.
+ */
 const CORRUPTION_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
 
 /** Whether an error, or one of its causes, means corrupt data. */
@@ -33,7 +36,10 @@ export class CorruptStateError extends Error {
 /** The only member of a cluster has lost data. */
 export class OnlyCopyError extends StorageCorruptionError {}
 
-/** Codes of errors that no request has caused. This member's disk, memory or build is at fault, and the process must end. */
+/**
+ * Codes of errors that no request has caused. This member's disk, memory or build is at fault, and the
+ * process must end.
+ */
 const FATAL_CODES: readonly unknown[] = [
   "unsupported-version",
   "event-format",
@@ -41,7 +47,9 @@ const FATAL_CODES: readonly unknown[] = [
   "ERR_WORKER_OUT_OF_MEMORY",
 ];
 
-/** Whether a request may have caused an exception while its entry was applied. If so, this member can go on. */
+/**
+ * Whether a request may have caused an exception while its entry was applied. If so, this member can go on.
+ */
 export function isRequestFault(error: unknown): boolean {
   if (error instanceof StorageError || isCorruption(error)) return false;
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown };

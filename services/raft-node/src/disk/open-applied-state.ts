@@ -22,12 +22,14 @@ export interface StateMemory {
 }
 
 /**
- * Returns the sizes for a store that may grow to `quotaBytes`. The memtables also set the size of the table files, which
- * RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a small budget.
+ * Returns the sizes for a store that may grow to `quotaBytes`. The memtables also set the size of the table
+ * files, which RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a
+ * small budget.
  */
 export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): StateMemory {
-  // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills however small the store is.
-  // Unless the user has chosen a limit, it gets what the indexes of a full store need.
+  // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills
+  // however small the store is. Unless the user has chosen a limit, it gets what the indexes of a full store
+  // need.
   const eventCacheBytes =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {
@@ -43,8 +45,8 @@ export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): St
 /**
  * Opens the state of the member in `directory`. The caller must close its storage.
  *
- * @param compacted The index before the beginning of the log. It decides whether a snapshot that was being installed is
- *   the state.
+ * @param compacted The index before the beginning of the log. It decides whether a snapshot that was being
+ *   installed is the state.
  */
 export async function openAppliedState(
   directory: string,

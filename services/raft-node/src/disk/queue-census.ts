@@ -1,4 +1,6 @@
-// Nothing registers a work queue: it is only a pattern of keys, which programs in any language write. A search of the store for that pattern would read every key again and again. But a member counts all keys after its start, and sees each new one. So it collects the names of queues while it counts.
+// Nothing registers a work queue: it is only a pattern of keys, which programs in any language write. A
+// search of the store for that pattern would read every key again and again. But a member counts all keys
+// after its start, and sees each new one. So it collects the names of queues while it counts.
 import {
   afterPrefix,
   binaryString,
@@ -22,9 +24,15 @@ const PAUSE_SUFFIX_BYTES = utf8(PAUSE_SUFFIX);
 const SEGMENT_BYTES = 6;
 const ID_DIGITS = 16;
 const NAME_BYTES_MAX = 256;
-/** How many jobs at the head of a queue are read to find the oldest. A retried job returns to the head, so the first job may not have waited longest. */
+/**
+ * How many jobs at the head of a queue are read to find the oldest. A retried job returns to the head, so the
+ * first job may not have waited longest.
+ */
 const HEAD_JOBS = 16;
-/** The most names of queues with dead jobs that are remembered. Names are cheap, unlike counts and metrics, so such a queue can wait in this set until others are cleaned up. */
+/**
+ * The most names of queues with dead jobs that are remembered. Names are cheap, unlike counts and metrics, so
+ * such a queue can wait in this set until others are cleaned up.
+ */
 const NAMES_WITH_DEAD_MAX = 10_000;
 const NO_REVISION = 0 as Revision;
 
@@ -34,7 +42,9 @@ export class QueueCensus {
   readonly #names = new Set<string>();
   /** The queues that have had a dead job, which must raise the alert however many other queues there are. */
   readonly #namesWithDead = new Set<string>();
-  /** The prefix of the last job's key. A scan passes many jobs of one queue in a row, and these are skipped. */
+  /**
+   * The prefix of the last job's key. A scan passes many jobs of one queue in a row, and these are skipped.
+   */
   #lastJobPrefix: Uint8Array | undefined;
 
   readonly sawKey = (key: Uint8Array): void => {
@@ -57,7 +67,10 @@ export class QueueCensus {
     }
   };
 
-  /** Counts the jobs of each queue. An empty queue stays listed, so that its metrics don't come and go, until the list is half full. */
+  /**
+   * Counts the jobs of each queue. An empty queue stays listed, so that its metrics don't come and go, until
+   * the list is half full.
+   */
   count(store: Pick<StateMachine, "inspect">): CountedQueue[] {
     const isFull = this.#names.size >= QUEUES_MAX / 2;
     return [...this.#names, ...this.#overflowQueuesWithDeadJobs(store)].sort().flatMap((name) => {
@@ -141,7 +154,8 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   // A delayed job has a key in `taken`, too.
   const running = Math.max(0, read("taken").count - delayed.count);
   const waiting = Math.max(0, read("jobs").count - running - delayed.count);
-  // If no worker is left, nobody makes a dead worker's jobs ready again. They have waited since about that worker's last take.
+  // If no worker is left, nobody makes a dead worker's jobs ready again. They have waited since about that
+  // worker's last take.
   const abandoned = waiting > 0 && ready.length + running === 0 ? read("jobs", HEAD_JOBS).kvs : [];
   const takenAt = abandoned.length === 0 ? undefined : maxOf(abandoned.map(({ modRevision }) => modRevision));
   const timeOffset = `${name}/delayed/`.length;

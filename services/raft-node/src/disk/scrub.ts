@@ -24,15 +24,18 @@ export interface ScrubOptions {
 /** Limit of one step. It blocks its thread for a few milliseconds. */
 export const SCRUB_STEP_BYTES = 256 * 1024;
 export const SCRUB_STEP_ROWS = 500;
-/** The estimated bytes of a step, for rows of the usual size. With smaller rows a pass has more steps than planned, and takes longer than half of the interval. */
+/**
+ * The estimated bytes of a step, for rows of the usual size. With smaller rows a pass has more steps than
+ * planned, and takes longer than half of the interval.
+ */
 const STEP_BYTES_PLANNED = SCRUB_STEP_ROWS * 256;
 /** Leaves time for the main work of the thread, even if there is much to read. */
 const PAUSE_MIN_MS = 5;
 
 /**
- * Reads everything once per interval. So corruption is found while other members still have a sound copy, and not only when
- * the row is needed. The steps are spread evenly over half of the interval. A restart begins again. Corruption is thrown as
- * an error.
+ * Reads everything once per interval. So corruption is found while other members still have a sound copy, and
+ * not only when the row is needed. The steps are spread evenly over half of the interval. A restart begins
+ * again. Corruption is thrown as an error.
  */
 export class Scrub {
   #pass: ScrubPass | undefined;
@@ -105,8 +108,8 @@ export class Scrub {
 const ZERO_BYTE = new Uint8Array(1);
 
 /**
- * Reads every row of the applied state. The engine checks the checksum of each block that it reads. No iterator stays
- * open between steps, because it would keep the engine from freeing space.
+ * Reads every row of the applied state. The engine checks the checksum of each block that it reads. No
+ * iterator stays open between steps, because it would keep the engine from freeing space.
  */
 export class StatePass implements ScrubPass {
   readonly #store: KeyValueStore<StateColumn>;
@@ -138,7 +141,10 @@ export class StatePass implements ScrubPass {
   }
 }
 
-/** Reads every entry of the log. Checks its checksum, and that its chain hash continues that of the entry before it. */
+/**
+ * Reads every entry of the log. Checks its checksum, and that its chain hash continues that of the entry
+ * before it.
+ */
 export class LogPass implements ScrubPass {
   readonly #storage: Pick<LogStorage, "extent" | "read">;
   #next = 1;
@@ -151,7 +157,8 @@ export class LogPass implements ScrubPass {
     const { compacted, chain, last } = this.#storage.extent;
     const from = Math.max(compacted.index + 1, this.#next);
     if (from > last) return undefined;
-    // The previous chain hash is read again, because the log may have been truncated and rewritten since the last step.
+    // The previous chain hash is read again, because the log may have been truncated and rewritten since the
+    // last step.
     let previousChain = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
     let bytes = 0;
     const entries = this.#read(from, Math.min(last, from + SCRUB_STEP_ROWS - 1));

@@ -5,11 +5,17 @@ import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 import type { PlacementAnnouncement } from "../sites/placements";
 
-/** Healing requests are JSON on the receiver's `Subjects.founding`. Only raft-nodes may publish there, so only a process that could be a peer can send one. Builds without healing don't answer. */
+/**
+ * Healing requests are JSON on the receiver's `Subjects.founding`. Only raft-nodes may publish there, so only
+ * a process that could be a peer can send one. Builds without healing don't answer.
+ */
 
 /** A process without usable data that asks to become a member. */
 export interface Applicant {
-  /** The applicant's new member id. It is stored before the first request, so a request may be repeated, also after a crash. */
+  /**
+   * The applicant's new member id. It is stored before the first request, so a request may be repeated, also
+   * after a crash.
+   */
   readonly id: MemberId;
   /** The applicant's name. An existing member of this name counts as its earlier identity. */
   readonly name: string;
@@ -17,13 +23,19 @@ export interface Applicant {
   readonly clientUrls: readonly string[];
   /** The requested role. The field has this name because other builds read it. */
   readonly wish: RequestedRole;
-  /** Set for the pod of a StatefulSet. It never replaces a member with another name, because that pod will come back. */
+  /**
+   * Set for the pod of a StatefulSet. It never replaces a member with another name, because that pod will
+   * come back.
+   */
   readonly onlyAdds?: boolean | undefined;
   /** The highest cluster version that it can apply. */
   readonly clusterVersionMax: number;
   /** The cluster to which it belongs, if it knows that. */
   readonly clusterId?: bigint | undefined;
-  /** The member id in the data that it still has. A member that an operator has removed must not come back by itself. */
+  /**
+   * The member id in the data that it still has. A member that an operator has removed must not come back by
+   * itself.
+   */
   readonly formerId?: MemberId | undefined;
   /** The last entry that those data know to be committed. */
   readonly committed?: LogEnd | undefined;
@@ -31,14 +43,22 @@ export interface Applicant {
 
 /** A request to the leader. */
 export type HealRequest =
-  /** Asks for admission. With `isTrial` it is a dry run: nothing changes, and "granted" says that the applicant would be admitted now. */
+  /**
+   * Asks for admission. With `isTrial` it is a dry run: nothing changes, and "granted" says that the
+   * applicant would be admitted now.
+   */
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
   /** Asks whether this id is still a member. The verdict is "expired" if it was removed. */
   | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
-  /** The member leaves for good, and the cluster gets smaller. With `ifSilent`, only once it is unresponsive. */
+  /**
+   * The member leaves for good, and the cluster gets smaller. With `ifSilent`, only once it is unresponsive.
+   */
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
-/** Names the cluster of a message's sender. Two clusters of one name can share a member id, and so its subject. */
+/**
+ * Names the cluster of a message's sender. Two clusters of one name can share a member id, and so its
+ * subject.
+ */
 export interface ClusterScoped {
   /** The identity of the sender's cluster, if it knows that. */
   readonly history?: ClusterIdentity | undefined;
@@ -64,7 +84,10 @@ export interface SurveyReport extends ClusterScoped {
   readonly answering: readonly MemberId[];
   /** Whether each member has run, by its id in hexadecimal. */
   readonly hasRun: Readonly<Record<string, boolean>>;
-  /** The initial members in the sender's bootstrap agreement. They may have voted before the log says that they have run. */
+  /**
+   * The initial members in the sender's bootstrap agreement. They may have voted before the log says that
+   * they have run.
+   */
   readonly founders?: readonly bigint[] | undefined;
 }
 

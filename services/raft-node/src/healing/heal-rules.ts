@@ -1,24 +1,26 @@
 /**
  * The rules by which the leader replaces lost members, and lets others join or leave.
  *
- * A member that has lost its data has forgotten its votes and the entries that it acknowledged. So it must not come back under its id. With
- * etcd, an operator removes the member and adds a new one. A program that did the same would be dangerous: it may take a member for lost
- * that is only cut off, and between the two changes the cluster has a voter less.
+ * A member that has lost its data has forgotten its votes and the entries that it acknowledged. So it must
+ * not come back under its id. With etcd, an operator removes the member and adds a new one. A program that
+ * did the same would be dangerous: it may take a member for lost that is only cut off, and between the two
+ * changes the cluster has a voter less.
  *
- * So healing never takes a voter away without putting another in its place, in the same change. The number of voters changes only if a
- * member joins or leaves, or a person changes it. A replacement has these steps:
+ * So healing never takes a voter away without putting another in its place, in the same change. The number of
+ * voters changes only if a member joins or leaves, or a person changes it. A replacement has these steps:
  *
  * 1. An empty process, the *applicant*, asks for admission with a new id.
  * 2. The leader waits until no member has reached the old member of that name or peer URL for `lostAfterMs`.
  * 3. The applicant is admitted as a learner, with the id of the voter that it `replaces`.
- * 4. When the learner has kept up for `stableAfterMs`, one joint change gives it the vote and removes the old voter. If that voter answers
- *    again before, it stays.
+ * 4. When the learner has kept up for `stableAfterMs`, one joint change gives it the vote and removes the old
+ *    voter. If that voter answers again before, it stays.
  *
- * A *spare* is a learner that waits to replace any voter that stays unresponsive. No step is taken unless a majority of the voters is
- * healthy and has equal hashes, or half of them with a witness.
+ * A *spare* is a learner that waits to replace any voter that stays unresponsive. No step is taken unless a
+ * majority of the voters is healthy and has equal hashes, or half of them with a witness.
  *
- * The rules are pure: the leader tells them what it knows, and proposes the step that they return. The progress of a healing is stored in
- * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
+ * The rules are pure: the leader tells them what it knows, and proposes the step that they return. The
+ * progress of a healing is stored in the replicated membership, not in the leader's memory. So a new leader
+ * continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
 import {
@@ -42,7 +44,9 @@ import type { Applicant, HealRequest, SurveyReport } from "./heal-messages";
 
 /** The time limits and rate limits of healing. Times are in milliseconds. */
 export interface HealLimits {
-  /** How long a member must be unresponsive before a process of its name or at its peer URL may replace it. */
+  /**
+   * How long a member must be unresponsive before a process of its name or at its peer URL may replace it.
+   */
   readonly lostAfterMs: number;
   /** How long a voter must be unresponsive before a spare, or a new machine elsewhere, replaces it. */
   readonly spareAfterMs: number;
@@ -50,14 +54,20 @@ export interface HealLimits {
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly replacementsPerHourMax: number;
-  /** If set, an applicant is admitted only as the replacement of the member that it was before. No process can add itself as a further member. */
+  /**
+   * If set, an applicant is admitted only as the replacement of the member that it was before. No process can
+   * add itself as a further member.
+   */
   readonly admitsNoOthers?: boolean;
 }
 
 export interface MemberHealth {
   /** True if the member serves, follows the leader, and has the leader's hash. */
   readonly isHealthy: boolean;
-  /** How long no member has reached it, or it has answered without being able to take part. `undefined` if it is responsive. */
+  /**
+   * How long no member has reached it, or it has answered without being able to take part. `undefined` if it
+   * is responsive.
+   */
   readonly unresponsiveMs: number | undefined;
   /** How long it has been healthy and kept up, without a restart. */
   readonly stableMs: number;
@@ -94,10 +104,17 @@ type WaitVerdict = Extract<AdmissionVerdict, { kind: "wait" }>;
 /** The most learners that healing admits. Each costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
 const HOUR_MS = 3_600_000;
-/** How long a new member may be unresponsive while it starts. The kubelet may take as long to show its file to the leader. */
+/**
+ * How long a new member may be unresponsive while it starts. The kubelet may take as long to show its file to
+ * the leader.
+ */
 const STARTUP_GRACE_MS = 120_000;
 
-/** Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while that voter was unhealthy. It replaces the voter like any spare, or becomes one more voter if that voter comes back. */
+/**
+ * Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while
+ * that voter was unhealthy. It replaces the voter like any spare, or becomes one more voter if that voter
+ * comes back.
+ */
 export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
 }
@@ -107,7 +124,10 @@ export function hasRunByMember({ members }: Membership): SurveyReport["hasRun"] 
   return Object.fromEntries(members.map((member) => [hexId(member.id), hasEverStarted(member)]));
 }
 
-/** Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose first. */
+/**
+ * Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose
+ * first.
+ */
 export function evaluateHealRequest(request: HealRequest, situation: HealInput): AdmissionVerdict | HealStep {
   const immediate = immediateVerdict(request, situation.membership);
   if (immediate !== undefined) return immediate;
@@ -119,7 +139,12 @@ export function evaluateHealRequest(request: HealRequest, situation: HealInput):
   return { ...granted(situation.membership), ...(lacksEntry && { lacksEntry }) };
 }
 
-/** Returns the applicant with the peer URLs under which it must be listed. Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its address for the other one. Its successor then inherits the entry of the member with its name, so the list keeps one entry for each address. */
+/**
+ * Returns the applicant with the peer URLs under which it must be listed. Two members that have got each
+ * other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its
+ * address for the other one. Its successor then inherits the entry of the member with its name, so the list
+ * keeps one entry for each address.
+ */
 function withListedPeerUrls(applicant: Applicant, situation: HealInput): Applicant {
   const last = findLastMovedMember(applicant.peerUrls, situation);
   const sameNameMember = situation.membership.members.find(({ name }) => name === applicant.name);
@@ -129,7 +154,8 @@ function withListedPeerUrls(applicant: Applicant, situation: HealInput): Applica
 }
 
 /**
- * Finds the member that is listed at these peer URLs but runs elsewhere, then the one that is listed there, and so on.
+ * Finds the member that is listed at these peer URLs but runs elsewhere, then the one that is listed there,
+ * and so on.
  *
  * @returns The last one of them. No member that runs has its address in the list.
  */
@@ -182,7 +208,10 @@ export function immediateVerdict(request: HealRequest, membership: Membership): 
   return undefined;
 }
 
-/** Returns the change that the leader makes on its own initiative, or what it waits for. `undefined`: there is nothing to heal. */
+/**
+ * Returns the change that the leader makes on its own initiative, or what it waits for. `undefined`: there is
+ * nothing to heal.
+ */
 export function nextHealStep(situation: HealInput): HealStep | WaitVerdict | undefined {
   const { members, configuration } = situation.membership;
   const outcomes = [
@@ -203,8 +232,8 @@ function evaluateApplicant(applicant: Applicant, situation: HealInput): Admissio
   if (isJoint(membership.configuration)) return findBlocker(situation)!;
   const formerMembers = findFormerMembers(applicant, situation);
   if ("kind" in formerMembers) return refused(formerMembers);
-  // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
-  // Otherwise a voter comes before a learner, so that the voter gets a successor.
+  // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old
+  // one. Otherwise a voter comes before a learner, so that the voter gets a successor.
   const former =
     formerMembers.find(({ replaces }) => formerMembers.some((member) => member.id === replaces)) ??
     formerMembers.find((member) => !isLearner(membership, member.id)) ??
@@ -217,7 +246,8 @@ function evaluateApplicant(applicant: Applicant, situation: HealInput): Admissio
   if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
     const { unresponsiveMs, stableMs } = healthOf(member.id);
-    // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it would replace that member as soon as the member restarts.
+    // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the
+    // applicant waited instead, it would replace that member as soon as the member restarts.
     const isRunningSteadily = stableMs >= limits.lostAfterMs;
     if (isRunningSteadily && hasOtherName(member, name))
       return refused(urlConflictRefusal(member, situation));
@@ -264,7 +294,10 @@ function describeRole(member: ClusterMember, former: ClusterMember | undefined, 
     : role;
 }
 
-/** Returns the members that the applicant was before, or whose peer URL it takes over. Returns a refusal if that is ambiguous or forbidden. */
+/**
+ * Returns the members that the applicant was before, or whose peer URL it takes over. Returns a refusal if
+ * that is ambiguous or forbidden.
+ */
 function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterMember[] | AdmissionRefusal {
   const { membership, limits } = situation;
   const { name, peerUrls } = applicant;
@@ -273,7 +306,8 @@ function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterM
   const ownUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
   const sameNameMembers = members.filter((member) => member.name === name);
   const sameUrlMembers = members.filter((member) => overlap(member.peerUrls, ownUrls));
-  // A recovery lists its source at the address where it runs. After a swap of volumes, another member is listed there too.
+  // A recovery lists its source at the address where it runs. After a swap of volumes, another member is
+  // listed there too.
   const exactMatch = sameUrlMembers.find((member) => member.name === name);
   const isUnrelated = (member: ClusterMember): boolean =>
     exactMatch !== undefined &&
@@ -294,7 +328,8 @@ function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterM
   if (unreplacedMembers.length <= 1) return formerMembers;
   const other = unreplacedMembers.find((member) => member.name !== name);
   if (other !== undefined) return urlConflictRefusal(other, situation);
-  // Entries with both its name and its address can only be its own. It inherits from one, and the operator removes the other.
+  // Entries with both its name and its address can only be its own. It inherits from one, and the operator
+  // removes the other.
   return urlOwners.length > 0 ? formerMembers : { kind: "name-ambiguous", name };
 }
 
@@ -338,18 +373,23 @@ function roleForNewcomer(applicant: Applicant, situation: HealInput): LearnerRol
   if (configuration.learners.length >= LEARNERS_MAX)
     return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
   if (wish === "standby") return { standing: "standby" };
-  // If a spare has replaced an unresponsive voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
+  // If a spare has replaced an unresponsive voter of this name, the applicant returns as a spare. As a voter
+  // it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((departure) => departure.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };
   const suspectedVoter = mayReplace(applicant) ? findSuspectedVoter(situation) : undefined;
   if (suspectedVoter !== undefined) return { standing: "spare", replaces: suspectedVoter };
   if (wish === "voter") return { standing: "joining" };
-  // Disks that went back in time may have lost the entry with its name. Another start under the listed id would only retire again.
+  // Disks that went back in time may have lost the entry with its name. Another start under the listed id
+  // would only retire again.
   const listed = members.find((member) => member.id === applicant.formerId && member.name === "");
   return listed === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed, name };
 }
 
-/** Returns the voter that is most likely dead and has no successor yet. One that has just died doesn't count as unresponsive yet, only as unhealthy. */
+/**
+ * Returns the voter that is most likely dead and has no successor yet. One that has just died doesn't count
+ * as unresponsive yet, only as unhealthy.
+ */
 function findSuspectedVoter(situation: HealInput): MemberId | undefined {
   const { membership, healthOf } = situation;
   return membership.configuration.incoming
@@ -392,7 +432,10 @@ function evaluateJoiningLearner(
   return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
 }
 
-/** After a failover from another site, the source of the data is an interim voter. It gives up its vote once all responsive members have theirs. */
+/**
+ * After a failover from another site, the source of the data is an interim voter. It gives up its vote once
+ * all responsive members have theirs.
+ */
 function evaluateInterimVoter(situation: HealInput): HealStep | undefined {
   const { members, configuration, interimVoter } = situation.membership;
   const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
@@ -429,8 +472,8 @@ function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | W
   );
   if (spare === undefined) return wait(`${memberLabel(voter)} is silent, and no spare is stable`);
   const text = `${isJoining(spare) ? "" : "the spare "}${memberLabel(spare)} becomes a voter in place of ${memberLabel(voter)}, which is silent`;
-  // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often to be healed again must still
-  // be replaced by a spare.
+  // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often
+  // to be healed again must still be replaced by a spare.
   return (
     checkReplacementRate(voter, ["silent"], situation) ?? {
       kind: "step",
@@ -440,11 +483,15 @@ function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | W
   );
 }
 
-/** Whether a spare is at a standby site. Such a spare waits until its site votes. If it replaced a voter of another site, a switch to its own site would give that site one voter more than the operator has chosen. */
+/**
+ * Whether a spare is at a standby site. Such a spare waits until its site votes. If it replaced a voter of
+ * another site, a switch to its own site would give that site one voter more than the operator has chosen.
+ */
 function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean {
   if (site === undefined) return false;
   const { members, configuration } = situation.membership;
-  // A standby that has just returned under a new id has not published its site yet, and may be the only one of this site.
+  // A standby that has just returned under a new id has not published its site yet, and may be the only one
+  // of this site.
   const membersWithSites = members.map((member) =>
     member.clusterVersionMax === undefined &&
     isStandby(member) &&
@@ -455,7 +502,10 @@ function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean
   return standbySitesOf(membersWithSites, ({ id }) => configuration.incoming.includes(id)).includes(site);
 }
 
-/** Sorts the spares that could replace a voter. One at the voter's site keeps the spread of the voters, so it comes first. One that another unresponsive voter needs for the same reason comes last. */
+/**
+ * Sorts the spares that could replace a voter. One at the voter's site keeps the spread of the voters, so it
+ * comes first. One that another unresponsive voter needs for the same reason comes last.
+ */
 function sortSparesBySite(
   spares: readonly ClusterMember[],
   voter: ClusterMember,
@@ -480,7 +530,8 @@ function evaluateLeaveRequest(
   const { membership, limits, now } = situation;
   const member = membership.members.find((candidate) => candidate.id === id)!;
   const label = memberLabel(member);
-  // A joining member may be unresponsive because it is still starting. It has no vote yet, so waiting longer for it does no harm.
+  // A joining member may be unresponsive because it is still starting. It has no vote yet, so waiting longer
+  // for it does no harm.
   const graceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTUP_GRACE_MS : 0);
   if (ifSilent === true && !isUnresponsiveFor(id, graceMs, situation))
     return wait(`${label} leaves the cluster once it is silent`);
@@ -497,7 +548,8 @@ function findBlocker(situation: HealInput): WaitVerdict | undefined {
   const { configuration } = situation.membership;
   if (isJoint(configuration)) return wait("another change of the members is not finished");
   if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
-  // The new voters have no witness key at first. They need none, because a healthy half and one healthy successor are a majority.
+  // The new voters have no witness key at first. They need none, because a healthy half and one healthy
+  // successor are a majority.
   if (couldBeQuorum(configuration, (id) => situation.healthOf(id).isHealthy)) return undefined;
   return checkHealthyMajority(configuration.incoming, situation);
 }

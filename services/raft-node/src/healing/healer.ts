@@ -71,23 +71,39 @@ interface PendingHealRequest {
   readonly respond: (message: HealMessage) => void;
 }
 
-/** After how many election timeouts an unresponsive member counts as lost, and a learner that keeps up as stable. */
+/**
+ * After how many election timeouts an unresponsive member counts as lost, and a learner that keeps up as
+ * stable.
+ */
 const LOST_AFTER_ELECTION_TIMEOUTS = 3;
 const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
 /** How long a member may take to answer a ping. */
 const PING_TIMEOUT_MS = 500;
 const INACTIVE_SURVEY_TIMEOUT_MS = 2 * PING_TIMEOUT_MS;
-/** A member that is active in Raft gets longer for its report. It pings the inactive members first, and its machine may be slow. */
+/**
+ * A member that is active in Raft gets longer for its report. It pings the inactive members first, and its
+ * machine may be slow.
+ */
 const ACTIVE_SURVEY_TIMEOUT_MS = 5 * PING_TIMEOUT_MS;
 /** Surveys go on for this long after a request, because the applicant will ask again. */
 const SURVEY_AFTER_REQUEST_MS = 3000;
 const SURVEY_GAP_MS_MAX = 2000;
-/** A cluster with a spare is surveyed at least this often, because only its report tells that a member is held. */
+/**
+ * A cluster with a spare is surveyed at least this often, because only its report tells that a member is
+ * held.
+ */
 const ROUTINE_SURVEY_MS = 10_000;
-/** The most requests that may wait for a survey. Further ones get no response, and their senders repeat them. */
+/**
+ * The most requests that may wait for a survey. Further ones get no response, and their senders repeat them.
+ */
 const REQUESTS_MAX = 64;
 
-/** Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell when to transfer the leadership to a preferred leader. Without spares, sites and priorities it sends nothing while there is nothing to heal. All state that must outlive a leader is in the replicated membership. */
+/**
+ * Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell
+ * when to transfer the leadership to a preferred leader. Without spares, sites and priorities it sends
+ * nothing while there is nothing to heal. All state that must outlive a leader is in the replicated
+ * membership.
+ */
 export class Healer {
   readonly #health = new HealthTracker(SURVEY_GAP_MS_MAX);
   readonly #stalls: LogStalls;
@@ -157,7 +173,10 @@ export class Healer {
     return this.#placements.sites;
   }
 
-  /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */
+  /**
+   * An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities
+   * say.
+   */
   leaderChosen(id: MemberId): void {
     const status = this.#statusIfLeader();
     if (status === undefined) return;
@@ -229,7 +248,8 @@ export class Healer {
           this.#stalls.isStalled(member) ||
           this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
-    // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace the voter.
+    // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace
+    // the voter.
     return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
   }
 
@@ -324,7 +344,10 @@ export class Healer {
     return response?.kind === "report" && this.#isOfThisCluster(response) ? response : undefined;
   }
 
-  /** Asks all members for their health, and whether they reach those that are inactive for this leader. Then applies the rules. */
+  /**
+   * Asks all members for their health, and whether they reach those that are inactive for this leader. Then
+   * applies the rules.
+   */
   async #survey({ term, peers, applied }: RaftStatus): Promise<void> {
     const { clock } = this.dependencies;
     const membership = this.#membership;
@@ -370,7 +393,10 @@ export class Healer {
     return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);
   }
 
-  /** Applies the healing rules, and proposes one change at most. A request that is not answered stays for the next survey. */
+  /**
+   * Applies the healing rules, and proposes one change at most. A request that is not answered stays for the
+   * next survey.
+   */
   #decide(): void {
     const { view, lacks } = this.dependencies;
     const situation: HealInput = {

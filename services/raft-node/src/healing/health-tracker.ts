@@ -32,7 +32,10 @@ interface HealthHistory {
 
 const UNKNOWN: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
-/** Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as stable nor as unresponsive. */
+/**
+ * Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as
+ * stable nor as unresponsive.
+ */
 export class HealthTracker {
   #histories = new Map<MemberId, HealthHistory>();
   #lastSurvey: SurveyResult | undefined;
@@ -54,11 +57,13 @@ export class HealthTracker {
     const histories = observations.map(({ member, report, isActive, isStalled, isConsistent }) => {
       const before = last && this.#histories.get(member);
       const isUnreachable = report === undefined && !isActive && !reachedByPeers.has(member);
-      // Its report proves that the network works. So if it is inactive in Raft, its Raft messages are being dropped.
+      // Its report proves that the network works. So if it is inactive in Raft, its Raft messages are being
+      // dropped.
       const cannotParticipate = report !== undefined && (!isActive || isStalled === true || report.isStuck);
       const isUnresponsive = isUnreachable || cannotParticipate;
       const isHealthy = report?.isServing === true && !isUnresponsive && isConsistent;
-      // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
+      // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey
+      // ago.
       const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
       const isSameStart = before?.incarnation === report?.incarnation;
       const unresponsiveSince = isUnresponsive ? (before?.unresponsiveSince ?? endedAt) : undefined;
@@ -84,7 +89,10 @@ export class HealthTracker {
   }
 }
 
-/** Finds the logs that lack entries and don't grow. A member whose disk hangs still answers heartbeats, so Raft calls it active. */
+/**
+ * Finds the logs that lack entries and don't grow. A member whose disk hangs still answers heartbeats, so
+ * Raft calls it active.
+ */
 export class LogStalls {
   #behind = new Map<MemberId, { readonly synced: number; readonly since: number }>();
   #now = 0;
@@ -92,7 +100,10 @@ export class LogStalls {
   /** @param stallMs How long a log may stand still. */
   constructor(private readonly stallMs: number) {}
 
-  /** Records the progress of the logs. Every member knows its own log, and a leader also those of the others. A snapshot may take long, so its receiver is left out. */
+  /**
+   * Records the progress of the logs. Every member knows its own log, and a leader also those of the others.
+   * A snapshot may take long, so its receiver is left out.
+   */
   recordProgress(
     { memberId, durable, last, peers }: Pick<RaftStatus, "memberId" | "durable" | "last" | "peers">,
     now: number,

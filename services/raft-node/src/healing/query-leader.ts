@@ -27,13 +27,18 @@ export interface PeerAccess {
 
 /** How long members may take to say who leads, in milliseconds. */
 const COLLECT_NOTICES_MS = 300;
-/** How long to wait for the first leader notice. A member sends its notice at once. Gateways listen on the same subject but don't answer, so the request may time out. */
+/**
+ * How long to wait for the first leader notice. A member sends its notice at once. Gateways listen on the
+ * same subject but don't answer, so the request may time out.
+ */
 const FIRST_NOTICE_TIMEOUT_MS = 300;
 const RESPONSE_TIMEOUT_MS = 5000;
 const RETRY_MS = 200;
 const LOG_REPEAT_MS = 30_000;
 
-/** Repeats a request until it is granted or refused, and logs why it waits. Changes of the leader do no harm. */
+/**
+ * Repeats a request until it is granted or refused, and logs why it waits. Changes of the leader do no harm.
+ */
 export async function awaitVerdict(
   request: HealRequest,
   dependencies: PeerAccess & { readonly logger: Logger },
@@ -91,7 +96,10 @@ export async function queryRunHistory(
   );
 }
 
-/** Returns what the members' reports say about whether this raft-node has run before. One report of a first start is enough, because a member that lags may not know of it yet. */
+/**
+ * Returns what the members' reports say about whether this raft-node has run before. One report of a first
+ * start is enough, because a member that lags may not know of it yet.
+ */
 export function runHistoryFromReports(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
@@ -116,7 +124,10 @@ export function sendHealMessage(
   return requestOnBootstrapSubject(access, member, message, decodeHealMessage, timeoutMs);
 }
 
-/** Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest one may have lost its leader. */
+/**
+ * Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest
+ * one may have lost its leader.
+ */
 export async function collectNotices({
   transport,
   subjects,
@@ -140,7 +151,8 @@ export async function collectNotices({
     });
   });
   if (notices.size === 0) return [];
-  // A notice can make a member quarantine its data, so it must be trusted. Only members may publish to a member's inbox, whereas all services may publish on the common subject.
+  // A notice can make a member quarantine its data, so it must be trusted. Only members may publish to a
+  // member's inbox, whereas all services may publish on the common subject.
   const inbox = transport.openInbox(onNotice);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(COLLECT_NOTICES_MS, clock);

@@ -11,8 +11,9 @@ import type { ResponseFailedReport, ApplyFailureReport } from "../messages/appli
 const RETRY_MS = 1000;
 
 /**
- * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a member that
- * has applied the entry, to get its state. The leader writes the reports of all members to the log.
+ * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a
+ * member that has applied the entry, to get its state. The leader writes the reports of all members to the
+ * log.
  */
 export class ApplyFailureHandler {
   #heldEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
@@ -43,7 +44,10 @@ export class ApplyFailureHandler {
     return this.#voidedRequests;
   }
 
-  /** Returns the active alarms, with CORRUPT for this member while it is held. A held member can't activate an alarm in the log, so it shows the alarm only in its own status, until it applies entries again. */
+  /**
+   * Returns the active alarms, with CORRUPT for this member while it is held. A held member can't activate an
+   * alarm in the log, so it shows the alarm only in its own status, until it applies entries again.
+   */
   alarms(active: readonly Alarm[]): readonly Alarm[] {
     const { memberId } = this.options;
     const isShown = active.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
@@ -52,8 +56,8 @@ export class ApplyFailureHandler {
   }
 
   /**
-   * Sent to the leader with each heartbeat response: the report for the log, and the question whether the leader has
-   * applied the entry.
+   * Sent to the leader with each heartbeat response: the report for the log, and the question whether the
+   * leader has applied the entry.
    */
   get integrityReport(): IntegrityMessage {
     if (this.#heldEntry === undefined) return {};
@@ -113,8 +117,8 @@ export class ApplyFailureHandler {
   }
 
   /**
-   * Another member has applied the entry, so its requests must not be voided. This member can take over the state of
-   * the other one.
+   * Another member has applied the entry, so its requests must not be voided. This member can take over the
+   * state of the other one.
    */
   #appliedElsewhere(member: MemberId): void {
     const { raft, view } = this.dependencies;
@@ -130,7 +134,10 @@ export class ApplyFailureHandler {
     this.#transferToNext();
   }
 
-  /** The voters take turns, because an entry that this leader can't apply yet may have removed some of them. Those don't campaign. */
+  /**
+   * The voters take turns, because an entry that this leader can't apply yet may have removed some of them.
+   * Those don't campaign.
+   */
   #transferToNext(): void {
     const { raft, logger } = this.dependencies;
     const [to] = this.#transferTargets;

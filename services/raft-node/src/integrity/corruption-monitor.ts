@@ -28,12 +28,19 @@ export interface CorruptionMonitorDependencies {
   readonly onCorrupt: (why: string) => void;
 }
 
-/** How long members may differ without a majority before writes are stopped. Long enough for several heartbeats. */
+/**
+ * How long members may differ without a majority before writes are stopped. Long enough for several
+ * heartbeats.
+ */
 const UNDECIDED_MS = 3000;
 /** The member id in an alarm when no majority agrees. */
 const NO_MEMBER = 0n;
 
-/** Tracks which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also report it themselves before they exit. The leader notifies corrupt members that don't know it yet, and keeps the CORRUPT alarms in the log up to date. */
+/**
+ * Tracks which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also
+ * report it themselves before they exit. The leader notifies corrupt members that don't know it yet, and
+ * keeps the CORRUPT alarms in the log up to date.
+ */
 export class CorruptionMonitor {
   readonly #history = new EffectHistory();
   readonly #comparison: EffectComparison;
@@ -43,7 +50,11 @@ export class CorruptionMonitor {
   /** The members whose hash has equalled this member's since it became leader. */
   readonly #consistentMembers = new Set<MemberId>();
   #leaderTerm: Term | undefined;
-  /** The state of a hash mismatch. "stopped": no majority agrees, so writes must stop. "raised": the alarm for that is proposed or active, or an operator has disarmed it, which must be respected. "settled": a majority agrees. */
+  /**
+   * The state of a hash mismatch. "stopped": no majority agrees, so writes must stop. "raised": the alarm for
+   * that is proposed or active, or an operator has disarmed it, which must be respected. "settled": a
+   * majority agrees.
+   */
   #mismatchState: "none" | "stopped" | "raised" | "settled" = "none";
   #removed: readonly MemberId[] = [];
   /** The members that the alarms named at the last tick. */
@@ -58,7 +69,10 @@ export class CorruptionMonitor {
     this.#comparison = new EffectComparison(options, { history: this.#history });
   }
 
-  /** The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the state is incomplete. */
+  /**
+   * The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the
+   * state is incomplete.
+   */
   get digest(): EffectDigest | undefined {
     return this.dependencies.view().raft.isStateIntact ? this.#history.newest : undefined;
   }
@@ -109,7 +123,10 @@ export class CorruptionMonitor {
     this.#notifyCorruptMembers();
   }
 
-  /** Notifies the other members that this one is corrupt and about to exit, so that the leader raises the alarm. */
+  /**
+   * Notifies the other members that this one is corrupt and about to exit, so that the leader raises the
+   * alarm.
+   */
   announceCorruption(why: string): void {
     const { memberId, incarnation } = this.options;
     const senderCorrupt = { incarnation, why };
@@ -129,7 +146,10 @@ export class CorruptionMonitor {
     this.#adjustAlarms(raft);
   }
 
-  /** On a follower, forgets a corruption whose alarm another leader has cleared. If this member leads next, it must not raise that alarm again. */
+  /**
+   * On a follower, forgets a corruption whose alarm another leader has cleared. If this member leads next, it
+   * must not raise that alarm again.
+   */
   #trackClearedAlarms(): void {
     const active = this.#corruptAlarms();
     if (this.#leaderTerm === undefined) {
@@ -138,7 +158,10 @@ export class CorruptionMonitor {
     this.#alarmed = active;
   }
 
-  /** Returns the removed members that still have a CORRUPT alarm. Such an alarm refuses no writes, but stays until the leader or an operator disarms it. */
+  /**
+   * Returns the removed members that still have a CORRUPT alarm. Such an alarm refuses no writes, but stays
+   * until the leader or an operator disarms it.
+   */
   removedWithAlarm(): bigint[] {
     return this.#corruptAlarms().filter((id) => this.#removed.includes(id as MemberId));
   }
@@ -158,7 +181,8 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leaderTerm === undefined) return;
-    // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and Raft finds that out.
+    // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and
+    // Raft finds that out.
     if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
     const agrees = this.#comparison.compare(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
@@ -245,7 +269,10 @@ export class CorruptionMonitor {
     this.#propose(raft.term, requests);
   }
 
-  /** Whether an alarm is no longer true. An alarm that was raised for another reason is left to the client that raised it. */
+  /**
+   * Whether an alarm is no longer true. An alarm that was raised for another reason is left to the client
+   * that raised it.
+   */
   #isAlarmObsolete(id: bigint, { configuration }: RaftStatus): boolean {
     if (this.options.alarmClearing === "manual") return false;
     if (id === NO_MEMBER) return this.#mismatchState === "settled";

@@ -10,10 +10,10 @@ interface Dispute {
 }
 
 /**
- * Compares the effect hashes that members report, on the leader. Each member reports the hash at its own applied index.
- * This member keeps its hashes of all recent indexes, so it can compare each report with its own hash. If one differs,
- * either of the two members may be wrong. So all voters are asked for their hash at that index, and the majority
- * decides.
+ * Compares the effect hashes that members report, on the leader. Each member reports the hash at its own
+ * applied index. This member keeps its hashes of all recent indexes, so it can compare each report with its
+ * own hash. If one differs, either of the two members may be wrong. So all voters are asked for their hash at
+ * that index, and the majority decides.
  */
 export class EffectComparison {
   readonly #self: MemberId;
@@ -59,8 +59,8 @@ export class EffectComparison {
   }
 
   /**
-   * Returns the reports of members that were ahead, once this member has applied as much. The caller must pass them to
-   * `compare` again.
+   * Returns the reports of members that were ahead, once this member has applied as much. The caller must
+   * pass them to `compare` again.
    */
   takeComparable(): readonly (readonly [MemberId, EffectDigest])[] {
     if (this.#ahead.size === 0) return [];
@@ -95,7 +95,10 @@ export class EffectComparison {
   }
 }
 
-/** How many of the newest effect hashes are kept, a power of two. Members that answer heartbeats are much closer together than this. */
+/**
+ * How many of the newest effect hashes are kept, a power of two. Members that answer heartbeats are much
+ * closer together than this.
+ */
 const HASHES_KEPT = 16_384;
 
 /** The effect hashes of the newest applied entries, to compare with those of other members. */

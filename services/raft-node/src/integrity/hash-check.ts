@@ -21,14 +21,17 @@ export interface HashCheckOptions {
 
 /** How long a member may take for a hash in the background. Gigabytes take minutes. */
 const HASH_TIMEOUT_MS = 15 * 60_000;
-/** The hash timeout of the check at startup. A starting member must not let its clients wait for members that don't answer. */
+/**
+ * The hash timeout of the check at startup. A starting member must not let its clients wait for members that
+ * don't answer.
+ */
 const INITIAL_TIMEOUT_MS = 10_000;
 const INITIAL_RETRY_MS = 2000;
 const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
- * Compares the stored data of the members. This finds rows that have changed on disk after they were written, which the
- * effect hash can't show. Every member hashes its key-values up to one revision in the background.
+ * Compares the stored data of the members. This finds rows that have changed on disk after they were written,
+ * which the effect hash can't show. Every member hashes its key-values up to one revision in the background.
  */
 export class HashCheck {
   #nextCheckAt: number;
@@ -71,8 +74,8 @@ export class HashCheck {
   }
 
   /**
-   * Compares the state of this member with the others before it serves. Repeats this while some members differ and no
-   * majority agrees.
+   * Compares the state of this member with the others before it serves. Repeats this while some members
+   * differ and no majority agrees.
    *
    * @param done Called once, with the fault if a majority has another state.
    */
@@ -114,7 +117,8 @@ export class HashCheck {
         if (verdict.kind === "equal")
           return logger.info("all compared members hold the same key-values", logFields);
         logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
-        if (view().raft.role === "leader") judged(verdict, describeMismatch(range)); // a new leader compares again
+        // A new leader compares again.
+        if (view().raft.role === "leader") judged(verdict, describeMismatch(range));
       },
     );
   }
@@ -165,7 +169,8 @@ export type HashKind = "hash-kv" | "hash-state";
 /**
  * Requests the hash of one range from members, each on its maintenance subject.
  *
- * @param done Called once, with the hashes of exactly this range. A member without one is unchecked: it is unreachable, hasn't applied the revision yet, or has compacted further.
+ * @param done Called once, with the hashes of exactly this range. A member without one is unchecked: it is
+ *   unreachable, hasn't applied the revision yet, or has compacted further.
  */
 export function requestHashes(
   members: readonly MemberId[],

@@ -10,8 +10,8 @@ export type HashVerdict =
   | { readonly kind: "undecided" };
 
 /**
- * Finds the members whose hash is wrong. Only voters count for the majority. A member without a known hash counts for
- * no side: it is unchecked, not equal.
+ * Finds the members whose hash is wrong. Only voters count for the majority. A member without a known hash
+ * counts for no side: it is unchecked, not equal.
  */
 export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<MemberId, number>): HashVerdict {
   if (new Set(hashes.values()).size <= 1) return { kind: "equal" };

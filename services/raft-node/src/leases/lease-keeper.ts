@@ -1,25 +1,27 @@
 /**
  * Decides on the leader when leases expire, and answers renewals and other queries about them.
  *
- * A lease must not end before the time that its last renewal has promised, because its holder may rely on a lock until then. Writing each
- * renewal to the log would ensure that, but would cost a write on every member for each renewal. So, as in etcd, the deadlines exist only
- * in the leader's memory. This leaves two dangers: a deposed leader may still answer, and a new leader doesn't know what the old one has
- * promised. These rules meet them:
+ * A lease must not end before the time that its last renewal has promised, because its holder may rely on a
+ * lock until then. Writing each renewal to the log would ensure that, but would cost a write on every member
+ * for each renewal. So, as in etcd, the deadlines exist only in the leader's memory. This leaves two dangers:
+ * a deposed leader may still answer, and a new leader doesn't know what the old one has promised. These rules
+ * meet them:
  *
- * - A renewal is confirmed only after a quorum has answered a round of heartbeats that began after the request arrived. An expiry is
- *   proposed only after a round that began after the deadline. So a leader that was deposed while its process was paused does neither.
- * - A renewal is confirmed within an election timeout of its arrival, or not at all. A new leader gives each lease its full TTL plus an
- *   election timeout, which is more than such a confirmation promises.
+ * - A renewal is confirmed only after a quorum has answered a round of heartbeats that began after the
+ *   request arrived. An expiry is proposed only after a round that began after the deadline. So a leader that
+ *   was deposed while its process was paused does neither.
+ * - A renewal is confirmed within an election timeout of its arrival, or not at all. A new leader gives each
+ *   lease its full TTL plus an election timeout, which is more than such a confirmation promises.
  * - Every entry names the term in which it was proposed, and has no effect in another term.
  * - When the leadership ends, all leases are forgotten before any other message is handled.
  *
- * If each new leader began with the full TTL, a long lease might never expire. So the leader regularly writes the remaining time of long
- * leases to the log, as a *checkpoint*, and the next leader starts from that. A renewal of such a lease must first clear the checkpoint
- * with another entry.
+ * If each new leader began with the full TTL, a long lease might never expire. So the leader regularly writes
+ * the remaining time of long leases to the log, as a *checkpoint*, and the next leader starts from that. A
+ * renewal of such a lease must first clear the checkpoint with another entry.
  *
- * A renewal waits until the entries that were committed before it are applied, because one of them may revoke the lease. But a large
- * deletion can keep the applier busy for longer than a TTL. So after `RENEWAL_WAIT_MS`, a renewal is answered ahead of the unapplied
- * entries that can't change its response.
+ * A renewal waits until the entries that were committed before it are applied, because one of them may revoke
+ * the lease. But a large deletion can keep the applier busy for longer than a TTL. So after
+ * `RENEWAL_WAIT_MS`, a renewal is answered ahead of the unapplied entries that can't change its response.
  */
 import { type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
@@ -55,7 +57,10 @@ export type LessorMessage =
   | { readonly kind: "tick" }
   /** Queries of a gateway. */
   | { readonly kind: "query"; readonly queries: readonly LeaseQuery[]; readonly requester: Requester }
-  /** The leadership has changed. This is sent before any other actor is notified. `commit` is the current commit index. */
+  /**
+   * The leadership has changed. This is sent before any other actor is notified. `commit` is the current
+   * commit index.
+   */
   | { readonly kind: "leadership"; readonly leadership: LeadershipChange; readonly commit: LogIndex }
   /** These entries are handed to the applier. */
   | { readonly kind: "committed"; readonly entries: readonly Entry[] }
@@ -67,9 +72,14 @@ export interface LeaseKeeperOptions {
   readonly memberId: MemberId;
   /** The minimum election timeout in milliseconds. */
   readonly electionTimeoutMs: number;
-  /** How often the remaining TTL of a long lease is written to the log, in milliseconds. Default: once a minute. */
+  /**
+   * How often the remaining TTL of a long lease is written to the log, in milliseconds. Default: once a
+   * minute.
+   */
   readonly checkpointEveryMs?: number | undefined;
-  /** The log index after which a recovery may have lost writes. See `lossIndexOf`. Default: no write was lost. */
+  /**
+   * The log index after which a recovery may have lost writes. See `lossIndexOf`. Default: no write was lost.
+   */
   readonly lossIndex?: number | undefined;
 }
 
@@ -89,11 +99,16 @@ export interface LeaseKeeperDependencies {
 const BATCHES_MAX = 10_000;
 /** The most leases that expire in one scan, as in etcd. */
 const EXPIRIES_PER_SCAN_MAX = 500;
-/** Leases that expire with one log entry, which takes about ten milliseconds to apply. Writes of clients pass between the entries. */
+/**
+ * Leases that expire with one log entry, which takes about ten milliseconds to apply. Writes of clients pass
+ * between the entries.
+ */
 const EXPIRIES_PER_ENTRY_MAX = 100;
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
-/** How long renewals wait for the applier before they bypass the unapplied entries that don't concern them. */
+/**
+ * How long renewals wait for the applier before they bypass the unapplied entries that don't concern them.
+ */
 export const RENEWAL_WAIT_MS = 20;
 
 /** Encoded `keys` of a LeaseTimeToLiveResponse. */
@@ -115,11 +130,17 @@ export class LeaseKeeper {
   #hasRequestedLeaseList = false;
   #position: AppliedPosition;
   readonly #batches = new Set<LeaseQueryBatch>();
-  /** Batches whose leadership is confirmed. They wait until their index is applied, or until the leases are loaded. */
+  /**
+   * Batches whose leadership is confirmed. They wait until their index is applied, or until the leases are
+   * loaded.
+   */
   #waiting: LeaseQueryBatch[] = [];
   readonly #unapplied = new UnappliedEntries();
   #isBypassScheduled = false;
-  /** Leases whose expiry is proposed. Until it is applied or refused, they are neither renewed nor proposed again. */
+  /**
+   * Leases whose expiry is proposed. Until it is applied or refused, they are neither renewed nor proposed
+   * again.
+   */
   readonly #expiring = new Set<LeaseId>();
   /** Renewals that came too late. They are answered once the lease has been deleted. */
   readonly #lateRenewals = new Map<LeaseId, LeaseWaiter[]>();
@@ -138,8 +159,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Runs at once, in the turn of the caller. The keeper can't be an actor with a mailbox, because it must know of the end of a leadership
-   * before anything else happens.
+   * Runs at once, in the turn of the caller. The keeper can't be an actor with a mailbox, because it must
+   * know of the end of a leadership before anything else happens.
    */
   handle(message: LessorMessage): void {
     switch (message.kind) {
@@ -172,8 +193,8 @@ export class LeaseKeeper {
     if (leaderTerm !== this.#leaderTerm) this.#demote();
     this.#leaderTerm = leaderTerm;
     if (leaderTerm === undefined || !established || this.#hasRequestedLeaseList) return;
-    // An entry of the current term is committed, and so are all entries of earlier leaders. So the list of leases is
-    // complete.
+    // An entry of the current term is committed, and so are all entries of earlier leaders. So the list of
+    // leases is complete.
     this.#hasRequestedLeaseList = true;
     this.dependencies.applier.tell({ kind: "lease-list", term, minIndex: commit });
   }
@@ -190,8 +211,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Starts the deadlines of a new leader from the applier's list of leases. No change is missed: the applier reports in order, so later
-   * changes come with `applied`.
+   * Starts the deadlines of a new leader from the applier's list of leases. No change is missed: the applier
+   * reports in order, so later changes come with `applied`.
    */
   #promote(term: Term, leases: readonly LeaseRecord[]): void {
     if (term !== this.#leaderTerm || this.#lessor.primary) return;
@@ -242,8 +263,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * Whether a batch may be answered ahead of the unapplied entries. A query for an unknown lease must wait, because one of these entries
-   * may grant it. So must a query for the keys of a lease, because the entries may change them.
+   * Whether a batch may be answered ahead of the unapplied entries. A query for an unknown lease must wait,
+   * because one of these entries may grant it. So must a query for the keys of a lease, because the entries
+   * may change them.
    */
   #canBypass({ queries, index }: LeaseQueryBatch): boolean {
     return queries.every(
@@ -269,8 +291,9 @@ export class LeaseKeeper {
 
   #keepAlive(waiter: LeaseWaiter, id: LeaseId): void {
     const lease = this.#lessor.find(id);
-    // After a loss of writes, the keys of an older lease may be back although its holder has deleted them. So the holder is told that the
-    // lease has ended. The keys stay until the deadline, because a holder at the lost site may rely on them.
+    // After a loss of writes, the keys of an older lease may be back although its holder has deleted them. So
+    // the holder is told that the lease has ended. The keys stay until the deadline, because a holder at the
+    // lost site may rely on them.
     if (lease === undefined || lease.sequence <= (this.options.lossIndex || -1))
       return this.#settleRenewal(waiter, id, 0);
     if (this.#expiring.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
@@ -329,8 +352,8 @@ export class LeaseKeeper {
     if (term === undefined || !this.#lessor.primary) return;
     const now = this.dependencies.clock.now();
     this.#findExpired(term, EXPIRIES_PER_SCAN_MAX);
-    // A lease whose checkpoint is being cleared gets no new one before that. Otherwise the entries could come in the wrong
-    // order.
+    // A lease whose checkpoint is being cleared gets no new one before that. Otherwise the entries could come
+    // in the wrong order.
     const checkpoints = this.#lessor
       .takeCheckpoints(now, CHECKPOINTS_PER_SCAN_MAX)
       .filter(({ id }) => !this.#checkpointResets.has(id));
@@ -376,7 +399,10 @@ export class LeaseKeeper {
     this.#propose(term, commands, settled, startOwnSpan(this.dependencies.tracer, "lease expiry"));
   }
 
-  /** @param settled Called only while this member still leads the term. `hasFailed`: the entry certainly has no effect. */
+  /**
+   * @param settled Called only while this member still leads the term. `hasFailed`: the entry certainly has
+   *   no effect.
+   */
   #propose(
     term: Term,
     commands: readonly RawCommand[],

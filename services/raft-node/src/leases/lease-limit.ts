@@ -1,15 +1,18 @@
 import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
-  /** How many leases fit into the memory limit. More are allowed with a warning, because the process survives them. */
+  /**
+   * How many leases fit into the memory limit. More are allowed with a warning, because the process survives
+   * them.
+   */
   readonly advised: number;
   /** How many leases fit into the memory of the container or machine. */
   readonly max: number;
 }
 
 /**
- * Tells gateways to refuse grants while the leader holds as many leases as it can. The state machine can't refuse them: its results must
- * not depend on the memory of a member.
+ * Tells gateways to refuse grants while the leader holds as many leases as it can. The state machine can't
+ * refuse them: its results must not depend on the memory of a member.
  */
 export class LeaseLimit {
   #isFull = false;
@@ -23,7 +26,10 @@ export class LeaseLimit {
     },
   ) {}
 
-  /** Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no lasting harm. */
+  /**
+   * Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no
+   * lasting harm.
+   */
   check(leases: number): void {
     const { advised, max } = this.options;
     const { logger, notifyGateways } = this.dependencies;

@@ -7,7 +7,10 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 export class LeaseQueryBatch {
   readonly #results: Result[];
   #missingResults: number;
-  /** The index that must be applied before the response. `undefined` until a quorum has confirmed the leadership. */
+  /**
+   * The index that must be applied before the response. `undefined` until a quorum has confirmed the
+   * leadership.
+   */
   index: LogIndex | undefined;
 
   constructor(
@@ -24,7 +27,11 @@ export class LeaseQueryBatch {
     return this.requester.answerAs;
   }
 
-  /** Sets the result of one query. @returns Whether it was the last one, so that the response was sent. */
+  /**
+   * Sets the result of one query.
+   *
+   * @returns Whether it was the last one, so that the response was sent.
+   */
   settle(position: number, result: Result): boolean {
     this.#results[position] = result;
     this.#missingResults -= 1;

@@ -5,8 +5,8 @@ import type { Entry } from "@quorate/raft";
 import { decodeCommand, decodeRawCommandBatch } from "@quorate/wire";
 
 /**
- * The committed entries that the applier is working on. Few of them can change the response to a renewal. They are decoded only when
- * somebody asks, and only once.
+ * The committed entries that the applier is working on. Few of them can change the response to a renewal.
+ * They are decoded only when somebody asks, and only once.
  */
 export class UnappliedEntries {
   readonly #undecoded = new Deque<readonly Entry[]>();
@@ -31,7 +31,10 @@ export class UnappliedEntries {
     for (const [id, revokedAt] of this.#revokedAt) if (revokedAt <= index) this.#revokedAt.delete(id);
   }
 
-  /** True if no entry up to `index` can revoke the lease or forbid its renewal. Expiries don't count: the lessor knows its own. */
+  /**
+   * True if no entry up to `index` can revoke the lease or forbid its renewal. Expiries don't count: the
+   * lessor knows its own.
+   */
   cannotAffect(id: LeaseId, index: number): boolean {
     if (index > this.#lastIndex) return false;
     for (const entries of this.#undecoded.drain()) for (const entry of entries) this.#decode(entry);

@@ -3,12 +3,18 @@ import { asError, messageOf, type Clock } from "@quorate/base";
 import type { QueryResponses } from "@quorate/lifecycle";
 import { findLastBackup } from "../startup/restore/last-backup";
 
-/** How long a caller waits for a listing, which goes on in the background after that. A store that hangs must not keep the member from noticing a cluster to join. */
+/**
+ * How long a caller waits for a listing, which goes on in the background after that. A store that hangs must
+ * not keep the member from noticing a cluster to join.
+ */
 const LISTING_WAIT_MS = 2000;
 /** The pause between two listings. */
 const LISTING_INTERVAL_MS = 2000;
 
-/** Lists `--backup-target` for an initial member without data. That needs no encryption key, because the id of a backup contains its time. */
+/**
+ * Lists `--backup-target` for an initial member without data. That needs no encryption key, because the id of
+ * a backup contains its time.
+ */
 export class BackupTargetLister implements Disposable {
   /** The result of the last listing that has ended. */
   last: QueryResponses["backups"] | undefined;
@@ -48,7 +54,10 @@ export class BackupTargetLister implements Disposable {
   }
 }
 
-/** Returns the ids of a cluster's backups in the target. Data without a manifest count too: they show that a cluster has run. */
+/**
+ * Returns the ids of a cluster's backups in the target. Data without a manifest count too: they show that a
+ * cluster has run.
+ */
 async function listBackupIds({ target, cluster }: { target: string; cluster: string }): Promise<string[]> {
   await using store = await openBlobStore(target).catch((error: unknown) => {
     // The agent makes the directory with its first backup.
@@ -64,13 +73,17 @@ async function listBackupIds({ target, cluster }: { target: string; cluster: str
 }
 
 const TARGET_VARIABLE = /^BACKUP_(AWS_\w+|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)$/;
-/** The variables that concern only the connection. If any other one is set, the target may have credentials of its own, which the usual keys would override. */
+/**
+ * The variables that concern only the connection. If any other one is set, the target may have credentials of
+ * its own, which the usual keys would override.
+ */
 const CONNECTION_VARIABLE = /proxy$|^AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)$/i;
 const CREDENTIAL_VARIABLES = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 
 /**
- * The witness may need other keys or another proxy than the target, and the SDK reads both from the environment. So a variable such as
- * `BACKUP_AWS_ACCESS_KEY_ID` stands in for the usual one, until the result is disposed of.
+ * The witness may need other keys or another proxy than the target, and the SDK reads both from the
+ * environment. So a variable such as `BACKUP_AWS_ACCESS_KEY_ID` stands in for the usual one, until the result
+ * is disposed of.
  */
 export function useTargetVariables(env: NodeJS.ProcessEnv): Disposable {
   const overrides = Object.entries(env).flatMap(([name, value]) => {

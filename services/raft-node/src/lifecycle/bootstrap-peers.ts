@@ -16,7 +16,10 @@ export interface BootstrapPeersOptions {
 const RESPONSE_TIMEOUT_MS = 500;
 const PAUSE_MS = 300;
 
-/** Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from its creation on. */
+/**
+ * Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from
+ * its creation on.
+ */
 export class BootstrapPeers implements Disposable {
   readonly #subscription: Subscription;
   /** The kind of the last response of each initial member. */
@@ -53,7 +56,10 @@ export class BootstrapPeers implements Disposable {
     return Promise.all(this.options.others().map((other) => this.#queryMember(other)));
   }
 
-  /** Waits briefly before the next query. It returns early when another initial member appears or begins the bootstrap. */
+  /**
+   * Waits briefly before the next query. It returns early when another initial member appears or begins the
+   * bootstrap.
+   */
   async pause(): Promise<void> {
     if (this.#hasPeerChanged) return;
     await new Promise<void>((resolve) => {

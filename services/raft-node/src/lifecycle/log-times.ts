@@ -1,11 +1,13 @@
 /**
  * Bounds the time of a member's last writes from before a crash.
  *
- * A former member must know whether it has taken writes since a recovery was ordered. The timeline lacks the last seconds before a crash, and
- * the time of the anchor file changes with each start and election. So each start records where the log ends, and when the anchor had last
- * changed. All entries up to there were written by then, however often the member runs afterwards.
+ * A former member must know whether it has taken writes since a recovery was ordered. The timeline lacks the
+ * last seconds before a crash, and the time of the anchor file changes with each start and election. So each
+ * start records where the log ends, and when the anchor had last changed. All entries up to there were
+ * written by then, however often the member runs afterwards.
  *
- * The file also lists the starts themselves, by which a backup agent detects a rollback: see `continuity.ts` of libs/backup.
+ * The file also lists the starts themselves, by which a backup agent detects a rollback: see `continuity.ts`
+ * of libs/backup.
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +20,10 @@ import * as z from "zod";
 
 const FILE = "log-times.json";
 export const LOG_TIMES_FORMAT = 1;
-/** How many start times are kept. An entry that is older than all of them gets a later time than its true one, so no write is discarded by mistake. */
+/**
+ * How many start times are kept. An entry that is older than all of them gets a later time than its true one,
+ * so no write is discarded by mistake.
+ */
 const TIMES_MAX = 32;
 const LOG_TIME = z.object({ term: z.int(), index: z.int(), by: z.number() });
 const LOG_TIMES_JSON = {
@@ -84,7 +89,8 @@ function readFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIME
 }
 
 /**
- * Returns when the anchor file last changed, or `undefined` if there is none yet. The anchor follows each write within a tenth of a second.
+ * Returns when the anchor file last changed, or `undefined` if there is none yet. The anchor follows each
+ * write within a tenth of a second.
  *
  * @returns `undefined` if there is no anchor yet.
  */

@@ -52,7 +52,8 @@ export function summarizeOwnData(
   const { last, position, fromRevision, identity, isLearner, membership } = copy;
   const { lacksFork, writes, lastWrite } = copy.sinceFork!;
   const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
-  // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each start and election.
+  // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each
+  // start and election.
   const isTimed = isCovered && writes !== "without-revision";
   const upperBound = isTimed ? latest : Math.max(latest, anchoredAt);
   // This member's clock may be behind the leader's.
@@ -79,7 +80,10 @@ export function readLastWriteTime(path: string, { identity, position }: MemberCo
   return newestWrite(spans, position.revision).latest;
 }
 
-/** Reads the owner and the end of a stopped member's log. It opens only the log, because the state may be corrupt and must stay as it is. */
+/**
+ * Reads the owner and the end of a stopped member's log. It opens only the log, because the state may be
+ * corrupt and must stay as it is.
+ */
 export async function readLogEnd(path: string): Promise<QueryResponses["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
@@ -95,7 +99,10 @@ export function toLogOwnerAndEnd(start: LogStart): Exclude<QueryResponses["log"]
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
 
-/** Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports it. */
+/**
+ * Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports
+ * it.
+ */
 export async function readStoredVoters(path: string): Promise<Voter[]> {
   try {
     const { members, configuration } = await readIdentityFromDatabases(path);
@@ -107,7 +114,10 @@ export async function readStoredVoters(path: string): Promise<Voter[]> {
   }
 }
 
-/** Returns the last time at which the member knew a leader. Elections count as well as revisions, because the times of revisions are saved only after some seconds, but an election is saved at once. */
+/**
+ * Returns the last time at which the member knew a leader. Elections count as well as revisions, because the
+ * times of revisions are saved only after some seconds, but an election is saved at once.
+ */
 function lastLeadershipTime({ events = [], spans = [] }: TimelineContents, now: number): number {
   const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
   const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];

@@ -11,7 +11,8 @@ const RESPONSE_TIMEOUT_MS = 1500;
 /**
  * Asks the running members for their lists of members.
  *
- * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so know no others.
+ * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so
+ *   know no others.
  */
 export async function queryMemberReports(
   access: BrokerAccess,

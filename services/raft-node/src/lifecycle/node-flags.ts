@@ -6,10 +6,15 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { ParsedNodeOptions, NodeOptions } from "../options";
 
-/** How long the only initial member waits for other members before it bootstraps, with `--auto-heal`. No operator watches such a start, so members that joined later get time to appear. */
+/**
+ * How long the only initial member waits for other members before it bootstraps, with `--auto-heal`. No
+ * operator watches such a start, so members that joined later get time to appear.
+ */
 const SOLE_MEMBER_WAIT_MS = 3500;
 
-/** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
+/**
+ * Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker.
+ */
 export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
   const { initialCluster: initialMembers, initialClusterWithout: without = [] } = options;
@@ -57,7 +62,10 @@ export function restoresFromTarget({
   );
 }
 
-/** Returns a canonical form of a blob store's address, for comparison. It avoids `locateBlobStore`, which would load the S3 SDK and read its files although a member with data needs neither. */
+/**
+ * Returns a canonical form of a blob store's address, for comparison. It avoids `locateBlobStore`, which
+ * would load the S3 SDK and read its files although a member with data needs neither.
+ */
 function canonicalStoreAddress(address: string): string {
   const url = URL.parse(address);
   if (url?.protocol !== "s3:")
@@ -87,7 +95,10 @@ export function resolveNodeOptions(
   };
 }
 
-/** Returns what an empty data directory means under these options. "existing" is etcd's word for a member that was just added. Together with `--member-id` it means a member that has run before. */
+/**
+ * Returns what an empty data directory means under these options. "existing" is etcd's word for a member that
+ * was just added. Together with `--member-id` it means a member that has run before.
+ */
 function interpretEmptyDirectory({
   initialClusterState: state,
   givenIds,

@@ -62,10 +62,17 @@ export interface NodeHostDependencies {
 }
 
 const RETRY_MS = 200;
-/** How long a start waits for the log's lock. `quorate recover` holds it for a moment, but a process that holds it for longer runs as this member. */
+/**
+ * How long a start waits for the log's lock. `quorate recover` holds it for a moment, but a process that
+ * holds it for longer runs as this member.
+ */
 const LOCK_WAIT_MS_MAX = 30_000;
 
-/** Performs the steps of `runLifecycle`: reads and changes the raft-node's directory, and queries the other raft-nodes. `quorate member` extends this class with its broker, and with the parent data directory, which may have been etcd's. */
+/**
+ * Performs the steps of `runLifecycle`: reads and changes the raft-node's directory, and queries the other
+ * raft-nodes. `quorate member` extends this class with its broker, and with the parent data directory, which
+ * may have been etcd's.
+ */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
   network: BrokerNetwork | undefined;
   readonly #options: ParsedNodeOptions;
@@ -89,7 +96,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
    * Resolves once the raft-node may open its data.
    *
    * @throws {StartRefusedError}
-   * @throws {MemberAlreadyRunningError} It seems to have lost its data only because another process runs as this member.
+   * @throws {MemberAlreadyRunningError} It seems to have lost its data only because another process runs as
+   *   this member.
    */
   async start(): Promise<Run> {
     try {
@@ -107,7 +115,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     }
   }
 
-  /** Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
+  /**
+   * Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not
+   * stored.
+   */
   async recordRunning({ identity }: Run): Promise<void> {
     const { explicitIds: givenIds, peerUrls } = this.flags();
     if (givenIds !== undefined) return;
@@ -218,7 +229,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     }
   }
 
-  /** Only records the network: the flags name the brokers, and each query opens its connection when it needs it. */
+  /**
+   * Only records the network: the flags name the brokers, and each query opens its connection when it needs
+   * it.
+   */
   connect(network: BrokerNetwork): Promise<void> {
     this.network = network;
     return Promise.resolve();
@@ -234,7 +248,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async write(record: MemberRecord): Promise<void> {
     await this.storeRecord(record);
-    if (record.agreement !== undefined) void this.#bootstrapPeers?.queryAll(); // lets the others know at once that this initial member has agreed
+    // Lets the others know at once that this initial member has agreed.
+    if (record.agreement !== undefined) void this.#bootstrapPeers?.queryAll();
   }
 
   quarantine(part: QuarantinedPart): Promise<string | undefined> {
@@ -248,7 +263,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       : pause(ms ?? RETRY_MS, systemClock);
   }
 
-  /** Closes the connections. Until then this object answers the other initial members, so call it only once the raft-node answers them itself. */
+  /**
+   * Closes the connections. Until then this object answers the other initial members, so call it only once
+   * the raft-node answers them itself.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#bootstrapPeers?.[Symbol.dispose]();
     this.#bootstrapPeers = undefined;
@@ -270,7 +288,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return { transport, subjects: new Subjects(options.cluster), clock: systemClock };
   }
 
-  /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
+  /**
+   * Restores `--initial-backup` into `directory`.
+   *
+   * @returns False if a volume with data has been mounted meanwhile.
+   */
   protected async stageBackup(directory: string): Promise<boolean> {
     const options = { ...this.options, seedPeerUrls: this.flags().seedPeerUrls };
     this.#backupTargetLister?.[Symbol.dispose]();
@@ -309,7 +331,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return Promise.resolve(writeRecord(this.options.dataDir, record));
   }
 
-  /** Applies the backup target's environment variables to the initial backup too, if that is stored in the target. */
+  /**
+   * Applies the backup target's environment variables to the initial backup too, if that is stored in the
+   * target.
+   */
   #useInitialBackupVariables(): Disposable | undefined {
     return restoresFromTarget(this.options) ? useTargetVariables(process.env) : undefined;
   }

@@ -6,12 +6,18 @@ import { readRecord, RECORD_FILE } from "@quorate/member-directory";
 
 const CHECK_EVERY_MS = 2000;
 
-/** The directories that a member has quarantined with writes that its cluster lacks. They are reported until an operator removes them. */
+/**
+ * The directories that a member has quarantined with writes that its cluster lacks. They are reported until
+ * an operator removes them.
+ */
 export class QuarantinedDirectories {
   #quarantined: readonly KeptWrites[];
   #nextCheckAt = -Infinity;
 
-  /** @param directories Quarantined raft-node directories. The lifecycle record in each says which writes it has. */
+  /**
+   * @param directories Quarantined raft-node directories. The lifecycle record in each says which writes it
+   *   has.
+   */
   constructor(
     directories: readonly string[],
     private readonly clock: Pick<Clock, "now">,
@@ -22,7 +28,10 @@ export class QuarantinedDirectories {
     });
   }
 
-  /** The quarantined writes. A removed directory disappears only at a later call: the check is asynchronous, because a hanging disk must not block the thread. */
+  /**
+   * The quarantined writes. A removed directory disappears only at a later call: the check is asynchronous,
+   * because a hanging disk must not block the thread.
+   */
   get writes(): readonly KeptWrites[] {
     if (this.clock.now() < this.#nextCheckAt) return this.#quarantined;
     this.#nextCheckAt = this.clock.now() + CHECK_EVERY_MS;
@@ -34,7 +43,10 @@ export class QuarantinedDirectories {
   }
 }
 
-/** Returns the writes in a quarantined directory that the cluster lacks. Errors are ignored: old data that can't be read must not keep a member from starting. */
+/**
+ * Returns the writes in a quarantined directory that the cluster lacks. Errors are ignored: old data that
+ * can't be read must not keep a member from starting.
+ */
 function readExtraWrites(path: string): Omit<KeptWrites, "path"> | undefined {
   try {
     const { retirement } = readRecord(path);

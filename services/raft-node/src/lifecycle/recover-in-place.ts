@@ -41,7 +41,9 @@ export interface InPlaceFiles {
 }
 
 /**
- * Moves the data of a stopped member into the cluster that a recovery creates. The member's start and `quorate recover` may both try it, and the lock of the log lets one of them go first. The recovery intent stays on disk until all steps are durable, and each step may be repeated.
+ * Moves the data of a stopped member into the cluster that a recovery creates. The member's start and
+ * `quorate recover` may both try it, and the lock of the log lets one of them go first. The recovery intent
+ * stays on disk until all steps are durable, and each step may be repeated.
  *
  * @returns "locked": another process has the log open. `undefined`: there is no recovery intent any more.
  */
@@ -54,7 +56,8 @@ export async function recoverInPlace(
     (error: unknown) => void (failure = error),
   );
   if (failure instanceof StorageLockedError) return "locked";
-  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
+  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the
+  // recovery intent must stay.
   if (log === undefined && !isCorruption(failure)) throw failure;
   return await applyRecoveryIntent(log, records, {
     readIntent: () => readInPlaceIntent(nodeDir),

@@ -3,7 +3,10 @@ import { flushLogs } from "@quorate/telemetry";
 /** The environment as the process received it. Some variables, such as systemd's, are removed later. */
 const ENVIRONMENT = { ...process.env };
 
-/** Starts this program again in the same process, so that healing needs no supervisor. Corrupt databases can't be closed cleanly. Returns only if a restart is not possible. */
+/**
+ * Starts this program again in the same process, so that healing needs no supervisor. Corrupt databases can't
+ * be closed cleanly. Returns only if a restart is not possible.
+ */
 export function restartProcess(): void {
   const { execPath, execArgv, argv, argv0 } = process;
   flushLogs();

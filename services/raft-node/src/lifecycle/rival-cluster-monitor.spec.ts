@@ -52,7 +52,10 @@ describe("a member that has opened its data", () => {
   });
 });
 
-/** @returns The peer URLs that a member calls connected at its sixth look, if m2 of its own cluster and m3 of `clusterOfM3` answer. */
+/**
+ * @returns The peer URLs that a member calls connected at its sixth look, if m2 of its own cluster and m3 of
+ *   `clusterOfM3` answer.
+ */
 async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<readonly string[] | undefined> {
   const clock = new VirtualTime();
   const network = new MemoryNetwork({}, { clock, scheduler: clock, prng: seededPrng(1) });

@@ -41,14 +41,18 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   record(): MemberRecord;
   /** The value of `--data-dir`. */
   readonly dataDirOption: string;
-  /** Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not block the thread. */
+  /**
+   * Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not
+   * block the thread.
+   */
   hasRecoveryIntent(): Promise<boolean>;
   /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
   callers?(): QueryResponses["callers"];
   /**
    * Probes the brokers at the peer URLs of other members, and returns their server info.
    *
-   * @param connected The peer URLs of the members that have just answered over the open connections. They need no new connection.
+   * @param connected The peer URLs of the members that have just answered over the open connections. They
+   *   need no new connection.
    */
   probeBrokers?(
     peerUrls: readonly string[],
@@ -94,20 +98,39 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
 }
 
 const CHECK_MS = 1000;
-/** A member with a leader probes for other clusters only at every tenth check, and at the first few, while the brokers find each other. */
+/**
+ * A member with a leader probes for other clusters only at every tenth check, and at the first few, while the
+ * brokers find each other.
+ */
 const CHECKS_PER_ROUTINE_PROBE = 10;
 const STARTUP_CHECKS = 3;
-/** While members are missing after a restore, it probes at each of this many first checks. They may start with another restore point. */
+/**
+ * While members are missing after a restore, it probes at each of this many first checks. They may start with
+ * another restore point.
+ */
 const STARTUP_CHECKS_AFTER_RESTORE = 600;
-/** How long a member must be without a leader before it reports quorum loss. Much longer than an election takes. */
+/**
+ * How long a member must be without a leader before it reports quorum loss. Much longer than an election
+ * takes.
+ */
 const LEADERLESS_MS = 10_000;
-/** How long a successor waits for its predecessor's report. A predecessor with a leader probes and sends it within this time. */
+/**
+ * How long a successor waits for its predecessor's report. A predecessor with a leader probes and sends it
+ * within this time.
+ */
 const PREDECESSOR_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_MS;
 const LOG_REPEAT_MS = 60_000;
 
-/** Watches for other clusters of the same name while a member runs: a successor, a clone or a split brain. It collects the input for the lifecycle's `review`, and carries out the result. It also answers the initial members that ask about this member's data. */
+/**
+ * Watches for other clusters of the same name while a member runs: a successor, a clone or a split brain. It
+ * collects the input for the lifecycle's `review`, and carries out the result. It also answers the initial
+ * members that ask about this member's data.
+ */
 export class RivalClusterMonitor implements Disposable {
-  /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
+  /**
+   * What the operator can do. Set while this member has been without a leader for longer than an election
+   * takes.
+   */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
   readonly #bootstrapPeers: BootstrapPeers;
   #lastReview: Review = {};
@@ -160,7 +183,10 @@ export class RivalClusterMonitor implements Disposable {
     return { writes: this.dependencies.writes(), record: this.#record };
   }
 
-  /** The current lineage. Its `outlived` field comes from the record, because it changes while the member runs. */
+  /**
+   * The current lineage. Its `outlived` field comes from the record, because it changes while the member
+   * runs.
+   */
   get #lineage(): Lineage {
     const { lineage } = this.options;
     const stored = this.#record.lineage;
@@ -172,8 +198,8 @@ export class RivalClusterMonitor implements Disposable {
   }
 
   /**
-   * Makes sure that the other voters have not begun another cluster, and that no successor has started meanwhile, as after a power
-   * cut. This comes before the member's first message.
+   * Makes sure that the other voters have not begun another cluster, and that no successor has started
+   * meanwhile, as after a power cut. This comes before the member's first message.
    *
    * @throws {StartRefusedError} Or another error, if the process starts again.
    */
@@ -183,7 +209,8 @@ export class RivalClusterMonitor implements Disposable {
       this.#bootstrapPeers.queryAll(),
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
-    // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
+    // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster
+    // has connected.
     const brokers = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
     const {
       refusal,
@@ -197,7 +224,11 @@ export class RivalClusterMonitor implements Disposable {
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
-  /** Fences an unused successor for a moment if its predecessor still runs, and so may have kept serving. A single write of a client that knows the addresses of both would turn a recovery that cancels itself into a split brain. */
+  /**
+   * Fences an unused successor for a moment if its predecessor still runs, and so may have kept serving. A
+   * single write of a client that knows the addresses of both would turn a recovery that cancels itself into
+   * a split brain.
+   */
   async awaitPredecessor(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
@@ -247,7 +278,8 @@ export class RivalClusterMonitor implements Disposable {
     if (isRoutine && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
-    // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out who answers over the open connections.
+    // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out
+    // who answers over the open connections.
     const connected = isRoutine
       ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices }))
       : [];

@@ -25,7 +25,9 @@ import {
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/telemetry";
 
-/** The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another. */
+/**
+ * The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another.
+ */
 export interface LifecycleHost {
   flags(): Flags;
   /** Reads the state of the data directory, and changes nothing. */
@@ -71,7 +73,9 @@ const LOG_REPEAT_MS = 30_000;
 const LOG_INTERVAL_MS_MIN = 1000;
 
 /**
- * Carries out the steps that `decide` returns, until the member may run. The disk is read again before each step, so a start continues wherever a killed start has ended. It also notices a volume that is mounted late, or a recovery intent of `quorate recover`.
+ * Carries out the steps that `decide` returns, until the member may run. The disk is read again before each
+ * step, so a start continues wherever a killed start has ended. It also notices a volume that is mounted
+ * late, or a recovery intent of `quorate recover`.
  *
  * @throws {StartRefusedError}
  */
@@ -124,7 +128,8 @@ export async function runLifecycle(
       case "connect":
         await host.connect(step.network);
         connectedAt = clock.now();
-        // Keep the brokers' server info: it doesn't depend on this connection, and a peer whose machine is off makes it slow to get.
+        // Keep the brokers' server info: it doesn't depend on this connection, and a peer whose machine is
+        // off makes it slow to get.
         responses = responses.serverInfos === undefined ? {} : { serverInfos: responses.serverInfos };
         break;
       case "finish":

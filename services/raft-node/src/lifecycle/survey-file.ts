@@ -1,8 +1,10 @@
 /**
- * Lets `quorate recover` ask a running raft-node about itself and the other members, through two files in its directory.
+ * Lets `quorate recover` ask a running raft-node about itself and the other members, through two files in its
+ * directory.
  *
- * Asking over the brokers would need their addresses and a login with the permissions of a raft-node, which differ in every topology. The
- * raft-node has both, and whoever may write to its directory owns its data anyway.
+ * Asking over the brokers would need their addresses and a login with the permissions of a raft-node, which
+ * differ in every topology. The raft-node has both, and whoever may write to its directory owns its data
+ * anyway.
  */
 import { access, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

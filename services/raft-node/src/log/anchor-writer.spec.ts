@@ -25,7 +25,10 @@ const write = (written: readonly Entry[], more: Partial<LogWrite> = {}): LogWrit
   ...more,
 });
 
-/** A keeper, called as the log writer calls it. `found` returns the anchor that a start would read after a crash now. */
+/**
+ * A keeper, called as the log writer calls it. `found` returns the anchor that a start would read after a
+ * crash now.
+ */
 function build(options: { readonly strict?: boolean; readonly promisedIndex?: number } = {}) {
   const storage = MemoryLogStorage.create(new MemoryLogDisk(), {
     identity: { clusterId: 1n, clusterName: "c", memberId: SELF, memberName: "n1", directoryId: "d" },

@@ -4,17 +4,23 @@ import type { Anchor, LogPosition, LogStorage, LogWrite } from "@quorate/storage
 import type { InitialAnchor } from "../messages/log-writer-messages";
 
 export interface AnchorWriterOptions {
-  /** How far the anchor may lag behind the log, in milliseconds and in entries. It is written when either limit is reached. */
+  /**
+   * How far the anchor may lag behind the log, in milliseconds and in entries. It is written when either
+   * limit is reached.
+   */
   readonly lagMsMax: number;
   readonly lagEntriesMax: number;
-  /** The anchor never lags: it is written before anything is acknowledged. Costs one more sync per turn of the log writer. */
+  /**
+   * The anchor never lags: it is written before anything is acknowledged. Costs one more sync per turn of the
+   * log writer.
+   */
   readonly strict: boolean;
 }
 
 /**
- * Keeps the anchor of a log up to date. It is written only after the sync that it describes. A new term or vote is in
- * it before any other member is told. In repair mode it keeps naming the lost entries, so that this mode survives a
- * restart.
+ * Keeps the anchor of a log up to date. It is written only after the sync that it describes. A new term or
+ * vote is in it before any other member is told. In repair mode it keeps naming the lost entries, so that
+ * this mode survives a restart.
  */
 export class AnchorWriter {
   #initial: InitialAnchor | undefined;
@@ -42,19 +48,23 @@ export class AnchorWriter {
     this.#vote = beginning.vote;
     this.#repairTarget = beginning.repairTarget;
     this.#write();
-    // A log that has lost a start has too low an incarnation from then on. Then both slots get the right number, so that the loss of one slot repeats no incarnation.
+    // A log that has lost a start has too low an incarnation from then on. Then both slots get the right
+    // number, so that the loss of one slot repeats no incarnation.
     if (beginning.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }
 
-  /** Records that the log has lost entries up to `at`. The anchor keeps naming that entry until it is back. */
+  /**
+   * Records that the log has lost entries up to `at`. The anchor keeps naming that entry until it is back.
+   */
   recordLoss(at: EntryId): void {
     this.#repairTarget = { at, chain: undefined };
     this.#write();
   }
 
   /**
-   * Called when `writes` are durable, but not acknowledged yet. Writes the anchor if it must not lag behind them.
+   * Called when `writes` are durable, but not acknowledged yet. Writes the anchor if it must not lag behind
+   * them.
    *
    * @throws {StorageWriteError}
    */
@@ -74,14 +84,19 @@ export class AnchorWriter {
     if (isDue) this.#write();
   }
 
-  /** Called after the writes were acknowledged. Writes the anchor if it lags too far, and else schedules that. */
+  /**
+   * Called after the writes were acknowledged. Writes the anchor if it lags too far, and else schedules that.
+   */
   acknowledged(): void {
     if (this.#lag === 0) return;
     if (this.#lag >= this.options.lagEntriesMax) return this.#write();
     this.#timer ??= this.dependencies.clock.setTimer(this.options.lagMsMax, () => this.#write());
   }
 
-  /** Writes the anchor a last time, so that it does not lag after an orderly stop. Also called if this start was refused. */
+  /**
+   * Writes the anchor a last time, so that it does not lag after an orderly stop. Also called if this start
+   * was refused.
+   */
   [Symbol.dispose](): void {
     if (this.#lag > 0) this.#write();
     this.dependencies.anchor[Symbol.dispose]();

@@ -16,15 +16,18 @@ export interface LogWriterOptions {
   readonly compactionEntriesMax: number;
   /** The pause between two steps of log compaction. Writes go on meanwhile. */
   readonly compactionPauseMs: number;
-  /** The scrub reads every entry once within this many milliseconds, to detect corruption. `undefined` turns it off. */
+  /**
+   * The scrub reads every entry once within this many milliseconds, to detect corruption. `undefined` turns
+   * it off.
+   */
   readonly scrubIntervalMs?: number | undefined;
 }
 
 /**
- * Writes the log. All messages that arrive during a sync share the next one (group commit). It writes in the order of
- * arrival. It reports a write only after the sync, and after the anchor if that must change first. A failed write is
- * not caught here. It ends the thread, and so the process, because the contents of the disk are unknown until the store
- * is opened again.
+ * Writes the log. All messages that arrive during a sync share the next one (group commit). It writes in the
+ * order of arrival. It reports a write only after the sync, and after the anchor if that must change first. A
+ * failed write is not caught here. It ends the thread, and so the process, because the contents of the disk
+ * are unknown until the store is opened again.
  */
 export class LogWriterActor implements Actor<LogWriterMessage> {
   #writes: LogWrite[] = [];

@@ -9,9 +9,9 @@ type PublishChange = Extract<MembershipChange, { kind: "publish" }>;
 const RESPONSE_TIMEOUT_MS = 2000;
 
 /**
- * Gets the attributes of this member into the log after a start: its name, its client URLs and the cluster version that
- * it can apply. Until then other members list it as not started. It repeats its request to the leader until the applied
- * state holds the attributes.
+ * Gets the attributes of this member into the log after a start: its name, its client URLs and the cluster
+ * version that it can apply. Until then other members list it as not started. It repeats its request to the
+ * leader until the applied state holds the attributes.
  */
 export class AttributePublisher {
   #isDue = false;

@@ -10,13 +10,14 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
 }
 
 /**
- * Raises the cluster version above 12, on the leader, once every voter and learner can apply a higher one. `MembershipChanges` makes
- * the raise to 12, which waits for nobody.
+ * Raises the cluster version above 12, on the leader, once every voter and learner can apply a higher one.
+ * `MembershipChanges` makes the raise to 12, which waits for nobody.
  *
- * Only the versions of running members that answer count. A published version may be out of date, because the member
- * may have restarted with a build that applies fewer versions.
+ * Only the versions of running members that answer count. A published version may be out of date, because the
+ * member may have restarted with a build that applies fewer versions.
  *
- * A member that was added but has never started doesn't count. It might as well have been added after the raise.
+ * A member that was added but has never started doesn't count. It might as well have been added after the
+ * raise.
  */
 export class ClusterVersionRaiser {
   #membership: Membership;
@@ -29,7 +30,10 @@ export class ClusterVersionRaiser {
     private readonly dependencies: {
       readonly raft: ActorRef<RaftMessage>;
       readonly status: () => LeaderStatus;
-      /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
+      /**
+       * Returns the version that the newest start of a member can apply. `undefined` if no message of it has
+       * come yet.
+       */
       readonly reportedVersion: (member: MemberId) => number | undefined;
       /** The membership in the applied state at the start. */
       readonly membership: Membership;
@@ -42,7 +46,10 @@ export class ClusterVersionRaiser {
     this.#membership = membership;
   }
 
-  /** Proposes the raise if it is due. Raft refuses the proposal during another change, and the next tick then repeats it. */
+  /**
+   * Proposes the raise if it is due. Raft refuses the proposal during another change, and the next tick then
+   * repeats it.
+   */
   tick(): void {
     const { raft, status } = this.dependencies;
     const { clusterVersion, configuration } = this.#membership;

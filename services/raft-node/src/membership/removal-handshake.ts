@@ -2,10 +2,10 @@ import { isMajority } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 
 /**
- * Decides when a removed member may end. It must not end as soon as it knows of its removal. A configuration counts
- * once it is *applied*. Members that have not applied it yet, or lost it in a crash, still need this vote to elect a
- * leader. So this member keeps voting until a majority of the remaining voters have applied its removal. It asks them
- * until then.
+ * Decides when a removed member may end. It must not end as soon as it knows of its removal. A configuration
+ * counts once it is *applied*. Members that have not applied it yet, or lost it in a crash, still need this
+ * vote to elect a leader. So this member keeps voting until a majority of the remaining voters have applied
+ * its removal. It asks them until then.
  */
 export class RemovalHandshake {
   readonly #memberId: MemberId;
@@ -17,7 +17,9 @@ export class RemovalHandshake {
   constructor(
     options: { readonly memberId: MemberId },
     private readonly dependencies: {
-      /** Asks a member whether it has applied the removal of this one. The response arrives through `confirm`. */
+      /**
+       * Asks a member whether it has applied the removal of this one. The response arrives through `confirm`.
+       */
       readonly queryRemoval: (member: MemberId) => void;
       /** Called when no election needs the vote of this member any more, once at most. */
       readonly retire: (why: string) => void;

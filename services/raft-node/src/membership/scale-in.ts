@@ -10,7 +10,9 @@ export interface ScaleInDependencies {
   readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & { readonly members: readonly Member[] };
   /** Returns the file names in the directory of `--member-files`. */
   readonly files: () => Promise<readonly string[]>;
-  /** Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there. */
+  /**
+   * Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there.
+   */
   readonly replicas: (() => Promise<number>) | undefined;
   /** Asks the leader once. The leader removes no voter that the majority needs. */
   readonly remove: (request: {
@@ -30,7 +32,10 @@ const LEAVE_TIMEOUT_MS = 100_000;
 /**
  * Removes the members of pods that a StatefulSet no longer runs.
  *
- * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is removed, so the majority is never at risk. The leader removes those that exited without leaving. If Kubernetes doesn't answer, the leader uses the member files instead. A new pod may run before the leader knows of it, so the leader removes only unresponsive members.
+ * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is
+ * removed, so the majority is never at risk. The leader removes those that exited without leaving. If
+ * Kubernetes doesn't answer, the leader uses the member files instead. A new pod may run before the leader
+ * knows of it, so the leader removes only unresponsive members.
  */
 export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
@@ -52,9 +57,11 @@ export class ScaleIn implements AsyncDisposable {
     const { status, remove, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_TIMEOUT_MS;
-    // The response of the leader may be lost, because the others disconnect from a member that they have removed.
+    // The response of the leader may be lost, because the others disconnect from a member that they have
+    // removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
-    // The operator may scale up again while this member waits. A response from before the stop may be out of date.
+    // The operator may scale up again while this member waits. A response from before the stop may be out of
+    // date.
     this.#replicas = 0;
     while (isMember()) {
       await this.#refreshReplicas();
@@ -116,7 +123,10 @@ export class ScaleIn implements AsyncDisposable {
   }
 }
 
-/** Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and keeps all its members. */
+/**
+ * Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and
+ * keeps all its members.
+ */
 function isSurplus(pod: string, replicas: number): boolean {
   return replicas > 0 && parsePodName(pod).ordinal >= replicas;
 }

@@ -18,7 +18,10 @@ export class ScaleUnknownError extends Error {
   readonly code = "scale-unknown";
 }
 
-/** Splits the name of a pod into that of its StatefulSet and its ordinal. The ordinal of any other name is NaN. */
+/**
+ * Splits the name of a pod into that of its StatefulSet and its ordinal. The ordinal of any other name is
+ * NaN.
+ */
 export function parsePodName(name: string): { readonly set: string; readonly ordinal: number } {
   const [, set = name, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
   return { set, ordinal: Number(ordinal) };
@@ -27,7 +30,8 @@ export function parsePodName(name: string): { readonly set: string; readonly ord
 /**
  * Asks the API server of this pod's Kubernetes how many pods a StatefulSet shall have.
  *
- * @param account The directory of `--kubernetes-account`. It is read for each request, because the kubelet renews the token.
+ * @param account The directory of `--kubernetes-account`. It is read for each request, because the kubelet
+ *   renews the token.
  */
 export async function readReplicas(set: string, account: string, env: Environment): Promise<number> {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = env;

@@ -15,14 +15,19 @@ import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
 export type ApplierMessage =
-  /** Committed entries to apply. `awaited` lists those that this member must answer. For the others no response is encoded. */
+  /**
+   * Committed entries to apply. `awaited` lists those that this member must answer. For the others no
+   * response is encoded.
+   */
   | {
       readonly kind: "apply";
       readonly raftTerm: Term;
       readonly entries: readonly Entry[];
       readonly awaited: readonly PendingResponse[];
     }
-  /** An encoded ReadRequest. All of it is answered from one view, once everything up to `minIndex` is applied. */
+  /**
+   * An encoded ReadRequest. All of it is answered from one view, once everything up to `minIndex` is applied.
+   */
   | {
       readonly kind: "read";
       readonly id: number;
@@ -44,11 +49,17 @@ export type ApplierMessage =
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
-  /** The fan-out of this process needs the history from this revision on, even if it is compacted. `undefined`: it needs none. */
+  /**
+   * The fan-out of this process needs the history from this revision on, even if it is compacted.
+   * `undefined`: it needs none.
+   */
   | { readonly kind: "keep-history"; readonly from: Revision | undefined }
   /** An encoded HistoryRequest. */
   | { readonly kind: "history"; readonly id: number; readonly request: Uint8Array }
-  /** A maintenance query, such as a hash. It sees the state at the start of the work, and is answered at its end. */
+  /**
+   * A maintenance query, such as a hash. It sees the state at the start of the work, and is answered at its
+   * end.
+   */
   | {
       readonly kind: "maintenance";
       readonly id: number;
@@ -86,7 +97,9 @@ export type ApplierReport =
   /** Everything up to `index` survives a power loss. */
   | { readonly kind: "applied-durably"; readonly index: LogIndex }
   | { readonly kind: "answers"; readonly responses: readonly EntryResponse[] }
-  /** The response to a read. Nothing else uses the buffer of `bytes`, which may be larger than the response. */
+  /**
+   * The response to a read. Nothing else uses the buffer of `bytes`, which may be larger than the response.
+   */
   | {
       readonly kind: "read-answer";
       readonly id: number;
@@ -122,7 +135,10 @@ export interface MaintenanceReport {
   readonly bytes: Uint8Array;
 }
 
-/** How much the applier reports of applied events. "off": nothing. "bare": only the store's revision. "events": events without previous key-values. "full": events with them. */
+/**
+ * How much the applier reports of applied events. "off": nothing. "bare": only the store's revision.
+ * "events": events without previous key-values. "full": events with them.
+ */
 export type FeedMode = "off" | "bare" | "events" | "full";
 
 /** Events for watchers. A batch is reported before the "applied" report that includes it. */
@@ -133,7 +149,10 @@ export type FeedReport =
       readonly span: FeedSpan;
       readonly batch: Uint8Array | undefined;
       readonly withoutPrevious: boolean;
-      /** The traces of the revisions in `batch`. Fan-outs without watchers get them too, since a watcher may come and read these events as history. */
+      /**
+       * The traces of the revisions in `batch`. Fan-outs without watchers get them too, since a watcher may
+       * come and read these events as history.
+       */
       readonly traces?: RevisionTraces | undefined;
     }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
@@ -148,7 +167,10 @@ export interface PendingResponse {
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/** Asks for the first `wantedParts` parts of a large response. 0: a gateway will ask later. `undefined`: the response is dropped. */
+/**
+ * Asks for the first `wantedParts` parts of a large response. 0: a gateway will ask later. `undefined`: the
+ * response is dropped.
+ */
 export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
@@ -157,7 +179,10 @@ export interface ResponsePartsMessage {
   readonly wantsSize?: true;
 }
 
-/** More parts of a large response, for `LargeResponses` on the main thread. The first report of a response has no parts. */
+/**
+ * More parts of a large response, for `LargeResponses` on the main thread. The first report of a response has
+ * no parts.
+ */
 export interface ResponsePartsReport {
   readonly kind: "answer-parts";
   readonly id: bigint;

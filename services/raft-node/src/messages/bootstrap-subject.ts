@@ -1,4 +1,8 @@
-/** The dispatcher of the bootstrap subject, `Subjects.bootstrap`. Several protocols share that subject. Their requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell them apart. */
+/**
+ * The dispatcher of the bootstrap subject, `Subjects.bootstrap`. Several protocols share that subject. Their
+ * requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell
+ * them apart.
+ */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
 import { requestOnce, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
@@ -14,10 +18,16 @@ type Listener = { readonly protocol: Protocol; readonly receive: (message: Inbou
 type Dispatcher = Subscription & { readonly listeners: Set<Listener> };
 
 const ANY_OBJECT = z.looseObject({});
-/** The dispatchers of each transport, by subject. They are global because the parts of a process start and stop at different times, and share nothing but their connection. */
+/**
+ * The dispatchers of each transport, by subject. They are global because the parts of a process start and
+ * stop at different times, and share nothing but their connection.
+ */
 const DISPATCHERS = new WeakMap<Transport, Map<string, Dispatcher>>();
 
-/** Passes the well-formed requests of one protocol to `handle`. A response is sent as JSON, unless it is bytes already. */
+/**
+ * Passes the well-formed requests of one protocol to `handle`. A response is sent as JSON, unless it is bytes
+ * already.
+ */
 export function serveBootstrapSubject<Request>(
   { transport, subjects }: BrokerAccess,
   self: bigint,
@@ -67,7 +77,10 @@ function subscribe(transport: Transport, subject: string): Dispatcher {
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
 }
 
-/** Detects a request's protocol from its fields. The ballots of a takeover belong to the protocol of the initial members. */
+/**
+ * Detects a request's protocol from its fields. The ballots of a takeover belong to the protocol of the
+ * initial members.
+ */
 function detectProtocol(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";
   if ("question" in fields) return "witness";

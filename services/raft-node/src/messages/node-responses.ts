@@ -13,5 +13,8 @@ export function internalFailure(detail: string): Result {
   return { ok: false, failure: { code: "internal", detail } };
 }
 
-/** The result for a request whose deadline has passed. The requester has given up by then, so the response only ends the bookkeeping. */
+/**
+ * The result for a request whose deadline has passed. The requester has given up by then, so the response
+ * only ends the bookkeeping.
+ */
 export const TIMED_OUT_RESULT = internalFailure("not done in time");

@@ -30,10 +30,16 @@ export type RaftMessage =
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   | { readonly kind: "campaign"; readonly term: Term }
   | Extract<RaftInput, { kind: "witness-answered" | "member-stops" }>
-  /** A proposal. `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
+  /**
+   * A proposal. `data` becomes the payload of a log entry, so it must not share memory with the receive
+   * buffer.
+   */
   | {
       readonly kind: "propose";
-      /** If set, the proposal is accepted although too many entries wait to be applied, because they may be waiting for this one. */
+      /**
+       * If set, the proposal is accepted although too many entries wait to be applied, because they may be
+       * waiting for this one.
+       */
       readonly passesBacklog?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
@@ -49,8 +55,9 @@ export type RaftMessage =
       readonly requester: Requester;
     }
   /**
-   * Asks a quorum to confirm that this member leads `term`, in a round that begins after this message. `settled` gets
-   * the read index. It gets `undefined` if this member does not lead the term, or the leadership ended first.
+   * Asks a quorum to confirm that this member leads `term`, in a round that begins after this message.
+   * `settled` gets the read index. It gets `undefined` if this member does not lead the term, or the
+   * leadership ended first.
    */
   | {
       readonly kind: "confirm";
@@ -61,7 +68,10 @@ export type RaftMessage =
   | { readonly kind: "membership"; readonly request: MembershipChangeRequest; readonly requester: Requester }
   /** Sent on the leader, once every member can apply that version. */
   | { readonly kind: "raise-cluster-version"; readonly version: number }
-  /** Transfers the leadership if this member leads and another one can take over. `settled` is called at the end in any case. */
+  /**
+   * Transfers the leadership if this member leads and another one can take over. `settled` is called at the
+   * end in any case.
+   */
   | { readonly kind: "hand-over"; readonly to?: MemberId; readonly settled: () => void }
   /** Another member has applied an entry that this one can't. This member must get its state. */
   | { readonly kind: "snapshot-wanted" }
@@ -91,7 +101,9 @@ export interface LeadershipChange {
   readonly established: boolean;
 }
 
-/** The sender of a request. Its callback is called once at most, and never if the outcome is not known here. */
+/**
+ * The sender of a request. Its callback is called once at most, and never if the outcome is not known here.
+ */
 export interface Requester {
   readonly respond: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
@@ -115,7 +127,10 @@ export function ownProposal(
   };
 }
 
-/** The term and leader that this member knows. They are part of a refusal, so that the gateway can find the leader. */
+/**
+ * The term and leader that this member knows. They are part of a refusal, so that the gateway can find the
+ * leader.
+ */
 export interface LeadershipView {
   readonly term: Term;
   readonly leader: MemberId | undefined;
@@ -129,7 +144,10 @@ export interface NodeView {
   readonly condition: StoreCondition;
 }
 
-/** Returns the message with which this member itself proposes a membership change. `settled` is called once at most, and never if the outcome is not known here. */
+/**
+ * Returns the message with which this member itself proposes a membership change. `settled` is called once at
+ * most, and never if the outcome is not known here.
+ */
 export function ownMembershipChange(
   change: MembershipChange,
   settled: (isApplied: boolean, response: Uint8Array) => void,

@@ -30,7 +30,8 @@ export class RelayServer {
    * Registers a request.
    *
    * @param headers Creates the headers of the response.
-   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the response.
+   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants
+   *   the response.
    */
   admit(reply: string | undefined, headers?: () => Headers): number | undefined {
     if (reply === undefined || this.#replies.size >= this.options.requestsMax) return undefined;

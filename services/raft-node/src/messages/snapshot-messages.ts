@@ -2,7 +2,10 @@ import type { LogIndex, MemberId, SnapshotHead } from "@quorate/raft";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import type { PartRange } from "@quorate/wire";
 
-/** Messages to the applier about snapshots. It sends its own state to others, and installs the state of another member. */
+/**
+ * Messages to the applier about snapshots. It sends its own state to others, and installs the state of
+ * another member.
+ */
 export type SnapshotMessage =
   | { readonly kind: "snapshot-open"; readonly to: MemberId; readonly transfer: number }
   | { readonly kind: "snapshot-close"; readonly to: MemberId; readonly transfer: number }
@@ -21,7 +24,9 @@ export type SnapshotMessage =
   | { readonly kind: "snapshot-write"; readonly transfer: number; readonly chunk: Uint8Array }
   | { readonly kind: "snapshot-discard"; readonly transfer: number }
   | { readonly kind: "snapshot-install"; readonly index: LogIndex }
-  /** Asks for the chunk `sequence` of a backup. It is reported under `id`. The first chunk begins the backup. */
+  /**
+   * Asks for the chunk `sequence` of a backup. It is reported under `id`. The first chunk begins the backup.
+   */
   | {
       readonly kind: "backup-read";
       readonly id: number;

@@ -76,7 +76,8 @@ describe("Ticker", () => {
       { clock: late, scheduler: time, tick: () => log.push("tick") },
     );
     ticker.start();
-    time.setTimer(1000, () => log.push("message")); // arrived during the pause, and is handled in the same turn
+    // Arrived during the pause, and is handled in the same turn.
+    time.setTimer(1000, () => log.push("message"));
     time.advance(1500);
     expect(log).toEqual(["message", "tick"]);
     ticker[Symbol.dispose]();

@@ -2,13 +2,17 @@ import type { Clock, Instant, Scheduler, Timer } from "@quorate/base";
 
 /** A nudge fires the tick early once this fraction of the interval has passed. */
 const NEARLY_DUE_FRACTION = 0.9;
-/** How many intervals the timer waits after a nudge. The extra half interval makes up for the tick that came early with that nudge. It is also when a follower checks whether a heartbeat is late, so both share one wake-up. */
+/**
+ * How many intervals the timer waits after a nudge. The extra half interval makes up for the tick that came
+ * early with that nudge. It is also when a follower checks whether a heartbeat is late, so both share one
+ * wake-up.
+ */
 const NUDGED_INTERVALS = 1.5;
 
 /**
- * Calls `tick` at regular intervals. After a pause of the process there is one tick, not one for every missed interval.
- * It comes after the messages that already wait on the sockets. Several ticks at once could start an election although
- * heartbeats have arrived.
+ * Calls `tick` at regular intervals. After a pause of the process there is one tick, not one for every missed
+ * interval. It comes after the messages that already wait on the sockets. Several ticks at once could start
+ * an election although heartbeats have arrived.
  */
 export class Ticker implements Disposable {
   #timer: Timer | undefined;
@@ -34,8 +38,9 @@ export class Ticker implements Disposable {
   }
 
   /**
-   * Called while this process is awake for another reason. A tick that is nearly due comes now, and needs no wake-up of its own.
-   * Regular calls take over from the timer, which then waits a little longer for the next one.
+   * Called while this process is awake for another reason. A tick that is nearly due comes now, and needs no
+   * wake-up of its own. Regular calls take over from the timer, which then waits a little longer for the next
+   * one.
    */
   nudge(): void {
     this.#isNudged = true;

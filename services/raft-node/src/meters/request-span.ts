@@ -2,7 +2,9 @@ import type { LogIndex } from "@quorate/raft";
 import { traceContextOf, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/** The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read. */
+/**
+ * The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read.
+ */
 export type AgreementStep = "replicate" | "confirm";
 
 /** An observer that is notified of each step of a request through this node. */
@@ -15,8 +17,8 @@ export interface RequestSteps extends Pick<
 }
 
 /**
- * The trace of one sampled request through this node: a span for all of it, and one for each step. Other requests have
- * none, so that disabled tracing costs only an `undefined` check.
+ * The trace of one sampled request through this node: a span for all of it, and one for each step. Other
+ * requests have none, so that disabled tracing costs only an `undefined` check.
  */
 export class RequestSpan {
   #step: Span | undefined;
@@ -76,7 +78,11 @@ export function startRequestSpan(
   return span && new RequestSpan(tracer, span, name === "propose" ? "replicate" : "confirm");
 }
 
-/** Starts a trace for a proposal of the node itself. @returns `undefined` unless it is sampled. */
+/**
+ * Starts a trace for a proposal of the node itself.
+ *
+ * @returns `undefined` unless it is sampled.
+ */
 export function startOwnSpan(tracer: Tracer, name: string): RequestSpan | undefined {
   if (!tracer.enabled) return undefined;
   const span = tracer.startRequest(`raft-node ${name}`, undefined);

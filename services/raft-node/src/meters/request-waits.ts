@@ -12,10 +12,16 @@ export function waitHistograms(): WaitHistograms {
   return Object.fromEntries(entries) as WaitHistograms;
 }
 
-/** Only a response that took at least this long reports its waits in headers, because headers cost time on each hop. */
+/**
+ * Only a response that took at least this long reports its waits in headers, because headers cost time on
+ * each hop.
+ */
 const REPORT_WAITS_FROM_MS = 25;
 
-/** Measures where a batch of requests waits in this member. It passes each step on to the trace, if there is one. */
+/**
+ * Measures where a batch of requests waits in this member. It passes each step on to the trace, if there is
+ * one.
+ */
 export class RequestWaits implements RequestSteps {
   readonly #waits: MemberWaits = {};
   readonly #startedAt: number;

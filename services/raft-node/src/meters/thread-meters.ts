@@ -27,8 +27,8 @@ const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1 + RECENT_SYNCS;
 const SLOW_SECONDS = 0.1;
 
 /**
- * What the log writer and the applier measure. The numbers are in shared memory, so that the main thread reads them without waiting
- * for these threads. Each number has one thread that writes it.
+ * What the log writer and the applier measure. The numbers are in shared memory, so that the main thread
+ * reads them without waiting for these threads. Each number has one thread that writes it.
  */
 export class ThreadMeters {
   /** Time that the log writer needs to write and sync a batch. */

@@ -4,14 +4,26 @@ import type { Clock } from "@quorate/base";
 import type { HealthResultCallback } from "@quorate/http-server";
 
 const PROBE_FILE = "disk-probe";
-/** A probe that takes longer than this means that the disk hangs. It is three default election timeouts, and a member with such a disk can't help to commit. */
+/**
+ * A probe that takes longer than this means that the disk hangs. It is three default election timeouts, and a
+ * member with such a disk can't help to commit.
+ */
 const HANG_MS = 3000;
-/** Error codes that mean a failing disk. A full disk has its own alarm, and a lack of file descriptors is transient. */
+/**
+ * Error codes that mean a failing disk. A full disk has its own alarm, and a lack of file descriptors is
+ * transient.
+ */
 const DISK_ERRORS = ["EIO", "EROFS"];
 
-/** Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice that it hangs. */
+/**
+ * Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice
+ * that it hangs.
+ */
 export class DiskProbe {
-  /** The callbacks that wait for the running probe. A disk that hangs gets only one probe, because each blocks a thread of Node's pool. */
+  /**
+   * The callbacks that wait for the running probe. A disk that hangs gets only one probe, because each blocks
+   * a thread of Node's pool.
+   */
   #waiting: HealthResultCallback[] | undefined;
   #hangs = false;
 

@@ -4,7 +4,9 @@ import type { MachineFacts } from "@quorate/inspection";
 
 const MEASURE_MS = 2000;
 
-/** Measures the disk of a directory in the background, so that nobody who asks waits for a disk that hangs. */
+/**
+ * Measures the disk of a directory in the background, so that nobody who asks waits for a disk that hangs.
+ */
 export class DiskSpace implements Disposable {
   /** The last measurement. `undefined` if the file system doesn't report its size. */
   last: MachineFacts["disk"];

@@ -11,7 +11,8 @@ export interface MeasuredNode {
 }
 
 /**
- * Creates the metrics for the raft-node's own `/metrics` endpoint. Gateways show most of them too, but know for themselves who leads.
+ * Creates the metrics for the raft-node's own `/metrics` endpoint. Gateways show most of them too, but know
+ * for themselves who leads.
  *
  * @param node `undefined` until the member runs.
  */

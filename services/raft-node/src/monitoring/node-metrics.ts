@@ -27,7 +27,8 @@ export interface NodeMetricsDependencies {
 }
 
 /**
- * Adds the metrics that only a member itself can measure, with etcd's names. Gateways ask for their text and show it beside their own.
+ * Adds the metrics that only a member itself can measure, with etcd's names. Gateways ask for their text and
+ * show it beside their own.
  */
 export function registerNodeMetrics(
   registry: MetricRegistry,

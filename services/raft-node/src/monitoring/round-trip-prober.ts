@@ -37,12 +37,21 @@ interface Peer {
   probedAt: number;
 }
 
-/** After this many failed probes in a row a member counts as unreachable. A single probe may fail because a machine is busy. */
+/**
+ * After this many failed probes in a row a member counts as unreachable. A single probe may fail because a
+ * machine is busy.
+ */
 const MISSES_UNTIL_UNREACHABLE = 2;
-/** How many round-trip times are kept. The shortest of them is that of the network, without a pause of a process. */
+/**
+ * How many round-trip times are kept. The shortest of them is that of the network, without a pause of a
+ * process.
+ */
 const RECENT_TIMES = 3;
 
-/** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the response takes. */
+/**
+ * Sends the other members a request now and then, as etcd's members probe each other, and measures how long
+ * the response takes.
+ */
 export class RoundTripProber implements Disposable {
   /** The probe results, by the member's id in hexadecimal. */
   readonly #peers = new Map<string, Peer>();
@@ -106,7 +115,8 @@ export class RoundTripProber implements Disposable {
     const probedAt = clock.now();
     if (isPeerResponsive(peer) && probedAt - peer.probedAt < everyMs) return;
     peer.probedAt = probedAt;
-    // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is enough for a probe.
+    // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is
+    // enough for a probe.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peer.misses = kind === "answer" ? 0 : peer.misses + 1;
       if (peer.misses > 0) return void (peer.failures += 1);

@@ -53,7 +53,9 @@ class Bench {
     );
   }
 
-  /** Puts five values of 1 MiB at the revisions 2 to 6, and deletes them with a response that is left unread. */
+  /**
+   * Puts five values of 1 MiB at the revisions 2 to 6, and deletes them with a response that is left unread.
+   */
   unreadDeletion(): Result {
     const { state } = this;
     for (const key of "abcde")

@@ -3,7 +3,10 @@ import { RESPONSE_BYTES_MAX } from "@quorate/state-machine";
 import { encodeResponsePart, type ResponsePartRequest } from "@quorate/wire";
 import type { ResponsePartsMessage, ResponsePartsReport } from "../messages/applier-messages";
 
-/** A response is dropped after this long without a request for it. A gateway repeats its request as long as its client waits. */
+/**
+ * A response is dropped after this long without a request for it. A gateway repeats its request as long as
+ * its client waits.
+ */
 const IDLE_TIMEOUT_MS = 60_000;
 
 /** The part that tells a gateway that this member no longer has the response. */
@@ -30,8 +33,8 @@ interface LargeResponse {
 }
 
 /**
- * Large responses that gateways fetch from this member, a few parts at a time. So neither this member, the broker nor the gateway
- * holds a whole response, and Raft's messages pass between the parts.
+ * Large responses that gateways fetch from this member, a few parts at a time. So neither this member, the
+ * broker nor the gateway holds a whole response, and Raft's messages pass between the parts.
  */
 export class LargeResponses {
   readonly #responses = new Map<bigint, LargeResponse>();

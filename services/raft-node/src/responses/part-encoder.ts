@@ -37,7 +37,10 @@ interface OpenResponse {
   readonly parts: ResponseParts;
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
-  /** The bytes of the key-values that were read before the response was opened. They stay in memory until it is closed. */
+  /**
+   * The bytes of the key-values that were read before the response was opened. They stay in memory until it
+   * is closed.
+   */
   readonly bufferedBytes: number;
   readonly openedAt: number;
   /** Until this time the physical compaction must keep `revision` for this response. */
@@ -48,13 +51,22 @@ interface OpenResponse {
   wantsSize: boolean;
 }
 
-/** How long a large response may delay the physical compaction: `idle` after its last part, and `all` in total. After that a compaction may abort the response. */
+/**
+ * How long a large response may delay the physical compaction: `idle` after its last part, and `all` in
+ * total. After that a compaction may abort the response.
+ */
 export const RESPONSE_PIN_MS = { idle: 60_000, all: 300_000 };
-/** How long a new response delays the compaction before its first request. A gateway that has received the header says so within a second, so after this long it has probably missed the header. */
+/**
+ * How long a new response delays the compaction before its first request. A gateway that has received the
+ * header says so within a second, so after this long it has probably missed the header.
+ */
 const FIRST_REQUEST_TIMEOUT_MS = 3000;
 /** A lease's keys are sent in parts if together they are larger than this. */
 const INLINE_KEYS_BYTES_MAX = 256 * 1024;
-/** How long a client may take to read the keys of a lease. It is limited because an open scan keeps RocksDB from freeing memory and files. */
+/**
+ * How long a client may take to read the keys of a lease. It is limited because an open scan keeps RocksDB
+ * from freeing memory and files.
+ */
 export const SCAN_MS_MAX = 300_000;
 const NO_REVISION = Infinity as Revision;
 /** How often one step resumes the generator of a response. A step takes a few milliseconds. */
@@ -62,8 +74,8 @@ const RESUMES_PER_STEP = 4;
 const STEP_PAUSE_MS = 1;
 
 /**
- * Encodes the parts of large responses when a gateway asks for them, so that a response that waits takes little memory. The responses take
- * turns, and between two steps the applier does its other work.
+ * Encodes the parts of large responses when a gateway asks for them, so that a response that waits takes
+ * little memory. The responses take turns, and between two steps the applier does its other work.
  */
 export class PartEncoder {
   #nextId: bigint;
@@ -89,7 +101,10 @@ export class PartEncoder {
     this.#ranges = new UnreadRangeReader(() => dependencies.state.stateMachine.current, { sortedBytes });
   }
 
-  /** The oldest revision that an open response still reads, or Infinity. The physical compaction must not go beyond it. */
+  /**
+   * The oldest revision that an open response still reads, or Infinity. The physical compaction must not go
+   * beyond it.
+   */
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
     let oldest = Infinity;
@@ -121,12 +136,14 @@ export class PartEncoder {
       return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
     }
     const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
-    // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES` could move only once.
+    // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES`
+    // could move only once.
     return { ok: true, bytes: new Uint8Array(0), large: this.#add(parts, NO_REVISION) };
   }
 
   /**
-   * Yields the parts with a lease's keys. The store has no history of those keys, so two scans, one to measure and one to encode, pin them as they are when the gateway requests the first part.
+   * Yields the parts with a lease's keys. The store has no history of those keys, so two scans, one to
+   * measure and one to encode, pin them as they are when the gateway requests the first part.
    *
    * @param end Ends this generator, which closes the scans.
    */
@@ -162,7 +179,8 @@ export class PartEncoder {
       wantedParts: 0,
       wantsSize: false,
     });
-    // Reported before the result, so that `LargeResponses` knows the response when the gateway asks for its first part.
+    // Reported before the result, so that `LargeResponses` knows the response when the gateway asks for its
+    // first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
@@ -225,7 +243,11 @@ export class PartEncoder {
       this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });
   }
 
-  /** Adds the next parts of the response to `parts`. @returns True if no more will follow. */
+  /**
+   * Adds the next parts of the response to `parts`.
+   *
+   * @returns True if no more will follow.
+   */
   #encode(response: OpenResponse, parts: Uint8Array[]): boolean {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(response.revision)) return true;

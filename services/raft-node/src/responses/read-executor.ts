@@ -20,8 +20,8 @@ import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface ReadExecutorOptions {
   /**
-   * Limits for the ranges of one ReadRequest: bytes of responses, and rows read or counted. They keep reads from delaying
-   * the applier.
+   * Limits for the ranges of one ReadRequest: bytes of responses, and rows read or counted. They keep reads
+   * from delaying the applier.
    */
   readonly sliceBytesMax: number;
   readonly sliceRowsMax: number;
@@ -65,7 +65,10 @@ interface SteppedRead extends ReadJob {
   readonly unfinished: UnfinishedOutcome;
 }
 
-/** How many multi-step reads may run at the same time, since each may buffer a large response. Further ones wait. */
+/**
+ * How many multi-step reads may run at the same time, since each may buffer a large response. Further ones
+ * wait.
+ */
 const STEPPED_READS_MAX = 4;
 /** In a long request with at most this many reads, each read gets a minimum share of the rows. */
 const FEW_READS = 8;
@@ -75,18 +78,27 @@ const CONTENDED_TURNS = 16;
 const STEP_FRACTION = 1 / 4;
 /** The pause between two turns, in which the applier handles other messages. */
 const TURN_PAUSE_MS = 1;
-/** The time limit of a multi-step read. Gateways give up an attempt after four seconds at most, so a later response is of no use. */
+/**
+ * The time limit of a multi-step read. Gateways give up an attempt after four seconds at most, so a later
+ * response is of no use.
+ */
 const STEPPED_READ_TIMEOUT_MS = 10_000;
-/** The result of a deferred transaction. The gateway only checks whether there is a `next`, and then sends the transaction again. */
+/**
+ * The result of a deferred transaction. The gateway only checks whether there is a `next`, and then sends the
+ * transaction again.
+ */
 const DEFERRED_RESULT: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
 
 /**
- * Answers reads from the applied state. Short ones are answered at once. Long ones take turns, and between two turns short reads are
- * answered and entries applied. A sorted range or a transaction that is too large for one turn is read in steps, and shows the state at
- * its beginning.
+ * Answers reads from the applied state. Short ones are answered at once. Long ones take turns, and between
+ * two turns short reads are answered and entries applied. A sorted range or a transaction that is too large
+ * for one turn is read in steps, and shows the state at its beginning.
  */
 export class ReadExecutor {
-  /** The queue of long requests and multi-step reads. The gateways have put them in a fair order, and each sends only a few at a time. */
+  /**
+   * The queue of long requests and multi-step reads. The gateways have put them in a fair order, and each
+   * sends only a few at a time.
+   */
   readonly #queue = new Deque<PendingRead | SteppedRead>();
   #steppedCount = 0;
   /** Reads that begin their steps when another one has ended. */
@@ -97,7 +109,10 @@ export class ReadExecutor {
   #hasShortReads = false;
   /** The applied index at the last turn. If it has changed, entries were applied since. */
   #indexAtLastTurn = 0;
-  /** Counts down the turns since the last short read or applied entry. Above 0, long reads compete with other work. */
+  /**
+   * Counts down the turns since the last short read or applied entry. Above 0, long reads compete with other
+   * work.
+   */
   #contendedTurnsLeft = 0;
   #isScheduled = false;
   #isPaused = false;
@@ -144,13 +159,15 @@ export class ReadExecutor {
     const context = { answerAs, raftTerm: pending.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
-    // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits for each.
+    // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits
+    // for each.
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
     const rows = length === "steps" || isContended ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
     const job = { pending, context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
-    // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent again and again without progress.
+    // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent
+    // again and again without progress.
     const rowsMin =
       length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
     let addedRows = 0;
@@ -173,7 +190,8 @@ export class ReadExecutor {
   #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
       const command = decodeRead(read);
-      // A single-key lookup is cheaper than a repeated request for it, so it runs even if ranges have used up the row budget.
+      // A single-key lookup is cheaper than a repeated request for it, so it runs even if ranges have used up
+      // the row budget.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.pending.request;

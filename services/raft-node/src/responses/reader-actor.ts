@@ -22,14 +22,17 @@ export interface ReaderDependencies {
   readonly clock: Clock;
 }
 
-/** A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not stuck. */
+/**
+ * A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not
+ * stuck.
+ */
 const ATTEMPTS_MAX = 3;
 /** The reader's state machine has no cache, because it is created again for each read. */
 const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
 
 /**
- * Answers reads while the applier is busy with a large entry, from the state before that entry. The applier gets every
- * read too, so the reader may ignore a read that it can't answer.
+ * Answers reads while the applier is busy with a large entry, from the state before that entry. The applier
+ * gets every read too, so the reader may ignore a read that it can't answer.
  */
 export class ReaderActor implements Actor<ReaderMessage> {
   readonly #encoder: ResultEncoder;
@@ -46,7 +49,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
     const { reads, inParts } = decodeReadRequest(message.request);
     if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
     if (inParts === true) return; // only the applier sends parts
-    if (reads.some(({ bytes }) => hasOfferRequest(bytes))) return; // only the applier knows the offers of jobs
+    // Only the applier knows the offers of jobs.
+    if (reads.some(({ bytes }) => hasOfferRequest(bytes))) return;
     const readsLeases = reads.some(({ kind }) => kind === "lease-access");
     const report = this.dependencies.read((view) => this.#respond(view, message, readsLeases));
     if (report !== undefined) this.dependencies.reports.tell(report);
@@ -59,7 +63,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
       const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
-      // Leases have no history, so they can't be read while an entry that takes several steps is partly applied.
+      // Leases have no history, so they can't be read while an entry that takes several steps is partly
+      // applied.
       if (stateMachine.isUnfinished && readsLeases) return undefined;
       const reports: (ReaderReport | ResponseFailedReport)[] = [];
       const executor = new ReadExecutor(this.options, {
@@ -70,7 +75,9 @@ export class ReaderActor implements Actor<ReaderMessage> {
       });
       executor.respond(message);
       executor.pause(); // the applier answers a sorted range that takes several steps
-      // The engine shows the newest version of each row, so the rows are consistent only if nothing was applied meanwhile. The marker of an unfinished entry is read before the position, because the batch that removes the marker also changes the position.
+      // The engine shows the newest version of each row, so the rows are consistent only if nothing was
+      // applied meanwhile. The marker of an unfinished entry is read before the position, because the batch
+      // that removes the marker also changes the position.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;

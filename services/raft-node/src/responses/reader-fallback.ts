@@ -9,14 +9,20 @@ export interface ReaderFallbackDependencies {
   readonly scheduler: Scheduler;
 }
 
-/** How long the applier may be unresponsive, while it applies or syncs entries, before its reads also go to the reader thread. */
+/**
+ * How long the applier may be unresponsive, while it applies or syncs entries, before its reads also go to
+ * the reader thread.
+ */
 export const APPLYING_STALL_MS = 20;
-/** The same limit for an applier that has no entries to apply. It is usually reading then, and a second thread would only repeat its work. */
+/**
+ * The same limit for an applier that has no entries to apply. It is usually reading then, and a second thread
+ * would only repeat its work.
+ */
 export const READING_STALL_MS = 100;
 
 /**
- * Passes messages on to the applier. While the applier is busy with a large entry and unresponsive, waiting reads go to the
- * reader thread as well. The first response counts.
+ * Passes messages on to the applier. While the applier is busy with a large entry and unresponsive, waiting
+ * reads go to the reader thread as well. The first response counts.
  */
 export class ReaderFallback implements ActorRef<ApplierMessage> {
   /** Reads that only the applier has, oldest first. */
@@ -27,7 +33,10 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
   #lastSentIndex = 0;
   #appliedIndex = 0;
   #isSyncing = false;
-  /** True if the applier was busy with entries for too long, and has reported nothing since. Further reads go straight to the reader. */
+  /**
+   * True if the applier was busy with entries for too long, and has reported nothing since. Further reads go
+   * straight to the reader.
+   */
   #isStalled = false;
 
   constructor(private readonly dependencies: ReaderFallbackDependencies) {}
@@ -74,7 +83,8 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     const { clock, scheduler } = this.dependencies;
-    // If this thread was busy, reports of the applier may be queued behind the timer. Posting the check lets them arrive first.
+    // If this thread was busy, reports of the applier may be queued behind the timer. Posting the check lets
+    // them arrive first.
     clock.setTimer(afterMs, () => scheduler.post(() => this.#check()));
   }
 
@@ -86,7 +96,8 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
       const leftMs = Math.max(since, this.#lastReportAt) - cutoff;
       if (leftMs > 0) return this.#schedule(Math.min(Math.ceil(leftMs), APPLYING_STALL_MS));
       this.#isStalled = isApplying;
-      // The reader can't answer before the entry is applied, and starting it would only slow the applier down.
+      // The reader can't answer before the entry is applied, and starting it would only slow the applier
+      // down.
       if (isApplying && message.minIndex > this.#appliedIndex) continue;
       this.#waiting.delete(id);
       this.dependencies.reader.tell(message);

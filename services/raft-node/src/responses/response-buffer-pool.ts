@@ -2,7 +2,9 @@ import type { Clock } from "@quorate/base";
 
 /** Smaller responses get a newly allocated buffer, which is cheap. */
 export const REUSED_BYTES_MIN = 1024 * 1024;
-/** Buffer sizes are rounded up to a multiple of this, so that a pooled buffer usually fits the next response. */
+/**
+ * Buffer sizes are rounded up to a multiple of this, so that a pooled buffer usually fits the next response.
+ */
 const STEP_BYTES = 256 * 1024;
 /** The most bytes that the pool keeps, unless the memory budget sets a lower limit. */
 const POOLED_BYTES_MAX = 32 * 1024 * 1024;
@@ -25,7 +27,8 @@ export class ResponseBufferPool {
   /** @returns Memory with undefined content, for the caller alone. Its buffer may be larger. */
   readonly take = (bytes: number): Uint8Array => {
     if (bytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(bytes);
-    // Take the smallest buffer that fits, because a gateway keeps a slice in its buffer only if the slice fills that buffer.
+    // Take the smallest buffer that fits, because a gateway keeps a slice in its buffer only if the slice
+    // fills that buffer.
     const bestFitBytes = this.#buffers.reduce(
       (least, { byteLength }) => (byteLength < bytes ? least : Math.min(least, byteLength)),
       Infinity,

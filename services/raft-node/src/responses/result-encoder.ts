@@ -11,7 +11,9 @@ import {
 import type { PartEncoder } from "./part-encoder";
 import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 
-/** How to encode the response to a request: the API form that the gateway wants, and the term for the header. */
+/**
+ * How to encode the response to a request: the API form that the gateway wants, and the term for the header.
+ */
 export interface ResponseContext {
   readonly answerAs: RespondAs;
   readonly raftTerm: Term;
@@ -20,9 +22,15 @@ export interface ResponseContext {
 /** The gateway fetches a larger response in parts. */
 const LARGE_RESPONSE_BYTES = 1024 * 1024;
 
-/** Encodes the results of commands and reads. A small response is encoded at once. For a large one, the result has only the header, and the gateway fetches the rest in parts. */
+/**
+ * Encodes the results of commands and reads. A small response is encoded at once. For a large one, the result
+ * has only the header, and the gateway fetches the rest in parts.
+ */
 export class ResultEncoder {
-  /** @param parts Encodes large responses. Without it no response is sent in parts, so every outcome must have all its key-values in memory. */
+  /**
+   * @param parts Encodes large responses. Without it no response is sent in parts, so every outcome must have
+   *   all its key-values in memory.
+   */
   constructor(
     private readonly encoder: ResponseEncoder,
     private readonly parts?: PartEncoder,

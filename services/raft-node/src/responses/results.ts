@@ -32,13 +32,15 @@ export function encodeOutcome(encoder: ResponseEncoder, outcome: CommandOutcome,
     case "alarm":
       return { ok: true, bytes: encoder.alarms(response.response, raftTerm) };
     case "auth":
-      return { ok: true, bytes: encoder.compact(response.response, raftTerm) }; // all of them have only a header
+      // All of them have only a header.
+      return { ok: true, bytes: encoder.compact(response.response, raftTerm) };
     case "quota":
       return { ok: true, bytes: encoder.quota(response.response, raftTerm) };
     case "lease-expire":
     case "lease-checkpoint":
     case "apply-report":
-      return { ok: true, bytes: EMPTY_BYTES }; // the leader proposed it itself, and reads the outcome from the state
+      // The leader proposed it itself, and reads the outcome from the state.
+      return { ok: true, bytes: EMPTY_BYTES };
     case "membership":
       return { ok: true, bytes: encodeMembers(response.response.membership, raftTerm) };
     default:
@@ -63,7 +65,9 @@ export function listMembers(membership: Membership): NodeMember[] {
 /** The outcome of a read that is complete. */
 export type FinishedRead = Exclude<ReadOutcome, { readonly kind: "sorted-range" | "long-txn" }>;
 
-/** Encodes the outcome of a read for the gateway. A range is encoded later, together with the whole response. */
+/**
+ * Encodes the outcome of a read for the gateway. A range is encoded later, together with the whole response.
+ */
 export function encodeRead(
   encoder: ResponseEncoder,
   outcome: FinishedRead,

@@ -1,4 +1,6 @@
-/** Sequence numbers kept per sender. A message that arrives after this many later ones counts as a repetition. */
+/**
+ * Sequence numbers kept per sender. A message that arrives after this many later ones counts as a repetition.
+ */
 export const SEQUENCES_MAX = 8192;
 /** The most senders that are remembered. The least recently seen one is forgotten first. */
 export const SENDERS_MAX = 1024;
@@ -10,11 +12,12 @@ interface SenderWindow {
 }
 
 /**
- * Drops messages that the broker delivers twice, however late. A repeated proposal would overwrite a newer value with
- * an old one. Refused requests count as delivered too, because their sender repeats them under another number.
+ * Drops messages that the broker delivers twice, however late. A repeated proposal would overwrite a newer
+ * value with an old one. Refused requests count as delivered too, because their sender repeats them under
+ * another number.
  *
- * A restart forgets all numbers. This is safe, because the member leads again only in a later term. It refuses requests
- * for earlier terms with "restarted", since it may have accepted them before.
+ * A restart forgets all numbers. This is safe, because the member leads again only in a later term. It
+ * refuses requests for earlier terms with "restarted", since it may have accepted them before.
  */
 export class DeliveryWindow {
   readonly #senders = new Map<bigint, SenderWindow>();

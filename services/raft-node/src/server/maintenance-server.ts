@@ -16,7 +16,10 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 /** Requests that may wait for their response at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
 
-/** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. Members also exchange the timeline here. */
+/**
+ * Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction.
+ * Members also exchange the timeline here.
+ */
 export function createMaintenanceServer(
   memberId: MemberId,
   dependencies: {

@@ -87,7 +87,11 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     return response;
   };
   let sequence = 1;
-  /** Has a batch applied after `ms`. @returns The limit for batches that the response names. */
+  /**
+   * Has a batch applied after `ms`.
+   *
+   * @returns The limit for batches that the response names.
+   */
   const limitAfter = (ms: number, from = 7n, client?: string): number | undefined => {
     let limit: number | undefined;
     const payload = encodeProposeRequest({

@@ -83,7 +83,10 @@ export interface NodeServerDependencies {
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
-  /** Whether a revision jump is pending: the applied state still has the revisions from before a restore. The member then serves only logins. */
+  /**
+   * Whether a revision jump is pending: the applied state still has the revisions from before a restore. The
+   * member then serves only logins.
+   */
   readonly isRevisionJumpPending: () => boolean;
 }
 
@@ -95,7 +98,10 @@ export interface NodeServerOptions {
 
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
-  /** Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the chunk must hold no other data. */
+  /**
+   * Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the
+   * chunk must hold no other data.
+   */
   readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
   readonly #writeFence = new WriteFence();
@@ -159,11 +165,11 @@ export class NodeServer {
     let stale: StaleCommands | undefined = undefined;
     const requester = this.#requester(message, "propose", request?.gateway, () => stale);
     if (request === undefined) return requester.respond(malformed());
-    // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
-    // accepted.
+    // This must be the first check. The sender of a refused request has been told, so a repeated delivery of
+    // it must not be accepted.
     if (!this.#deliveries.recordDelivery(request.gateway, request.sequence)) return;
-    // The broker may have delivered this request before the restart, when this member led that term. So its outcome is
-    // unknown.
+    // The broker may have delivered this request before the restart, when this member led that term. So its
+    // outcome is unknown.
     if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
     // A leader raises the version and the revision first. The gateway repeats the batch.
@@ -199,7 +205,8 @@ export class NodeServer {
     let stale: number[] | undefined;
     stamps?.forEach((stamp, index) => {
       const isInOrder = stamp.after === 0 || this.#deliveries.has(gateway, stamp.after);
-      // The other parts of the message must not enter the log without this one, so the whole message counts as abandoned.
+      // The other parts of the message must not enter the log without this one, so the whole message counts
+      // as abandoned.
       const isAdmitted = this.#writeFence.admits(isInOrder ? stamp : { ...stamp, givenUp: stamp.sequence });
       if (!isInOrder || !isAdmitted) (stale ??= []).push(index);
     });
@@ -327,7 +334,9 @@ export class NodeServer {
     return { respond: this.#createResponder(message, headers), span: waits };
   }
 
-  /** Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller. */
+  /**
+   * Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller.
+   */
   #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.recordLatency(appliedAfterMs);
     const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());

@@ -14,18 +14,26 @@ interface StatusReportLimits {
 /** The default limits. Senders repeat their reports at least every ten seconds. */
 const LIMITS: StatusReportLimits = { keepMs: 25_000, reportsMax: 64, charactersMax: 256 * 1024 };
 export const FANOUT_LIMITS: StatusReportLimits = { ...LIMITS, charactersMax: 16 * 1024 };
-/** The limits for presence reports. A service that dies at night is still reported in the morning, and one that nobody starts again is forgotten in the end. */
+/**
+ * The limits for presence reports. A service that dies at night is still reported in the morning, and one
+ * that nobody starts again is forgotten in the end.
+ */
 export const PRESENCE_LIMITS: StatusReportLimits = {
   keepMs: 24 * 3_600_000,
   reportsMax: 256,
   charactersMax: 4096,
 };
 
-/** Stores the newest status report of each gateway and backup agent, for the gateway that builds an overview. These processes may not send messages to each other, but all of them may ask a member for its status. */
+/**
+ * Stores the newest status report of each gateway and backup agent, for the gateway that builds an overview.
+ * These processes may not send messages to each other, but all of them may ask a member for its status.
+ */
 export class StatusReportStore {
   /** The reports by sender, oldest first. */
   readonly #bySender = new Map<string, { readonly note: StatusReport; readonly at: number }>();
-  /** Creates the status report of a service in this process. It runs only when somebody asks for the reports. */
+  /**
+   * Creates the status report of a service in this process. It runs only when somebody asks for the reports.
+   */
   onDemand: (() => StatusReport) | undefined;
   #onDemandCreatedAt = -Infinity;
 

@@ -14,7 +14,9 @@ export class WriteFence {
     return this.#generation;
   }
 
-  /** Returns whether these writes may enter the log. If so, those that their client has abandoned never do. */
+  /**
+   * Returns whether these writes may enter the log. If so, those that their client has abandoned never do.
+   */
   admits({ client, sequence, givenUp, generation }: StampedCommands): boolean {
     const abandonedUpTo = this.#abandonedUpTo.get(client) ?? 0;
     if (generation !== this.#generation || sequence <= abandonedUpTo) return false;

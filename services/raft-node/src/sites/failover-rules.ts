@@ -1,8 +1,10 @@
 /**
- * Plans `quorate site failover`: a recovery in place (`recovery/in-place.ts` in libs/lifecycle) that also chooses the sites that vote.
+ * Plans `quorate site failover`: a recovery in place (`recovery/in-place.ts` in libs/lifecycle) that also
+ * chooses the sites that vote.
  *
- * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a broken link, so that judgement is
- * the operator's. The rules refuse only if the members that answer show that the cluster lives.
+ * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a
+ * broken link, so that judgement is the operator's. The rules refuse only if the members that answer show
+ * that the cluster lives.
  */
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
@@ -30,7 +32,8 @@ export interface FailoverPlan extends SitePlan {
 }
 
 /**
- * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is alive, because it serves as a rehearsal.
+ * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is
+ * alive, because it serves as a rehearsal.
  *
  * @param now In milliseconds since 1970.
  */
@@ -104,7 +107,10 @@ export function planFailover(
   };
 }
 
-/** Returns the report of the most up-to-date candidate. Among equal copies it is the first candidate, so every member chooses the same source. */
+/**
+ * Returns the report of the most up-to-date candidate. Among equal copies it is the first candidate, so every
+ * member chooses the same source.
+ */
 function findMostUpToDate(
   candidates: readonly ClusterMember[],
   { membership: { clusterId }, reports }: SiteSurvey,
@@ -126,7 +132,11 @@ function findMostUpToDate(
   return healthyReports.find(({ id }) => id === newest!.memberId)!;
 }
 
-/** Infers the site of a failover that names none, from the members that answer. They need not be standbys: a site that was lost in the middle of a switch leaves other members, and so does a failover that has lost its source. */
+/**
+ * Infers the site of a failover that names none, from the members that answer. They need not be standbys: a
+ * site that was lost in the middle of a switch leaves other members, and so does a failover that has lost its
+ * source.
+ */
 function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
   const responsive = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
   const joining = responsive.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
@@ -138,7 +148,10 @@ function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal 
     : { refusal: `members of several sites answer. Name one of them: ${sites.join(", ")}` };
 }
 
-/** Describes the evidence that the cluster is alive: a leader, or a running majority. `undefined` if there is none. */
+/**
+ * Describes the evidence that the cluster is alive: a leader, or a running majority. `undefined` if there is
+ * none.
+ */
 function describeLiveness({ membership, reports }: SiteSurvey): string | undefined {
   const reportWithLeader = reports.find(({ hasLeader }) => hasLeader);
   if (reportWithLeader !== undefined) {

@@ -21,18 +21,25 @@ export interface ChosenLeader {
 export interface PlacementAnnouncement extends Placement {
   readonly kind: "introduction";
   readonly id: MemberId;
-  /** The sites that the sender knows, by the members' ids in hexadecimal. A member that is down can't tell its own. */
+  /**
+   * The sites that the sender knows, by the members' ids in hexadecimal. A member that is down can't tell its
+   * own.
+   */
   readonly sites: Readonly<Record<string, string>>;
   readonly chosen?: ChosenLeader | undefined;
 }
 
 const ANNOUNCE_EVERY_MS = 2000;
-/** A priority expires unless it is announced again within this time. That is needed because a member that restarts without a priority announces nothing. */
+/**
+ * A priority expires unless it is announced again within this time. That is needed because a member that
+ * restarts without a priority announces nothing.
+ */
 const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 
 /**
- * Knows the sites and priorities of the members. No vote and no commit depends on them, so they need not be in the log, and a flag can
- * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
+ * Knows the sites and priorities of the members. No vote and no commit depends on them, so they need not be
+ * in the log, and a flag can change them at any start. Members only tell each other. A member with neither a
+ * site nor a priority sends nothing.
  */
 export class Placements {
   /** The site of each member, by its id in hexadecimal. */
@@ -40,7 +47,10 @@ export class Placements {
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly receivedAt: Instant }>();
   /** The last `move-leader` that this member has got as the leader. */
   #chosen: ChosenLeader | undefined;
-  /** The last term for which this member was chosen. A refused `move-leader` may have named another member for the same term. */
+  /**
+   * The last term for which this member was chosen. A refused `move-leader` may have named another member for
+   * the same term.
+   */
   #chosenTerm = 0;
   #announcedAt = -Infinity;
   /** True if another member still knows the site of an earlier start of this one. */
@@ -88,14 +98,19 @@ export class Placements {
     if (chosen?.id === this.memberId) this.#chosenTerm = Math.max(this.#chosenTerm, chosen.term);
   }
 
-  /** Records an operator's `move-leader`. The others learn of it with the next announcement, which is due at once. */
+  /**
+   * Records an operator's `move-leader`. The others learn of it with the next announcement, which is due at
+   * once.
+   */
   choose(chosen: ChosenLeader): void {
     this.#chosen = chosen;
     if (chosen.id === this.memberId) this.#chosenTerm = chosen.term;
     this.#announcedAt = -Infinity;
   }
 
-  /** Updates the sites after a membership change. An announcement is due at once, because a member may be new. */
+  /**
+   * Updates the sites after a membership change. An announcement is due at once, because a member may be new.
+   */
   membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
     for (const { id, site } of members)
       if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);

@@ -1,7 +1,11 @@
 /**
  * Decides when a leader transfers its leadership to a member with a higher priority.
  *
- * Priorities could change the election itself, as longer timeouts or refused votes. Then a cluster would wait for a preferred member that is down or behind. So any voter can win an election, and the winner transfers the leadership afterwards, to a member that has kept up for a while. Each attempt blocks writes for a moment, and may be in vain: the transfer may fail, or the new leader may lose its majority again. So each further attempt waits twice as long.
+ * Priorities could change the election itself, as longer timeouts or refused votes. Then a cluster would wait
+ * for a preferred member that is down or behind. So any voter can win an election, and the winner transfers
+ * the leadership afterwards, to a member that has kept up for a while. Each attempt blocks writes for a
+ * moment, and may be in vain: the transfer may fail, or the new leader may lose its majority again. So each
+ * further attempt waits twice as long.
  */
 import type { Instant } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
@@ -18,7 +22,10 @@ const BACKOFF_MS_MAX = 5 * 60_000;
 /** After this long without an attempt, the earlier attempts count as successful, and the backoff is reset. */
 const BACKOFF_RESET_MS = 2 * BACKOFF_MS_MAX;
 
-/** Tracks one member's attempts to transfer the leadership, and their backoff. The attempts count across its terms. */
+/**
+ * Tracks one member's attempts to transfer the leadership, and their backoff. The attempts count across its
+ * terms.
+ */
 export class PreferredLeader {
   #attempts = 0;
   #attemptedAt = -Infinity;
@@ -29,7 +36,10 @@ export class PreferredLeader {
     private readonly stableAfterMs: number,
   ) {}
 
-  /** Returns the voter to which this member must transfer the leadership now, if there is one. That counts as an attempt. */
+  /**
+   * Returns the voter to which this member must transfer the leadership now, if there is one. That counts as
+   * an attempt.
+   */
   takeTransferTarget(voters: readonly TransferCandidate[], now: Instant): TransferCandidate | undefined {
     const sinceMs = now - this.#attemptedAt;
     if (sinceMs >= BACKOFF_RESET_MS) this.#attempts = 0;

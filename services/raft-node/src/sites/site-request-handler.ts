@@ -53,13 +53,23 @@ export interface SiteRequestHandlerDependencies {
 
 const MEMBER_ID = ID.transform((id) => id as MemberId);
 
-/** The schema of a site request between members. It is JSON on the bootstrap subject, where only members may publish. */
+/**
+ * The schema of a site request between members. It is JSON on the bootstrap subject, where only members may
+ * publish.
+ */
 const SITE_QUERY = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
-  /** Asks the receiver to record a failover before it begins. Its source is unreachable while it restarts, and may die there. Nobody else then knows whether the new cluster exists, so the next failover must replace that one too. `seen` has the proposals that the sender knows of. The receiver refuses if it has recorded another one since, so two operators at once don't make two clusters. */
+  /**
+   * Asks the receiver to record a failover before it begins. Its source is unreachable while it restarts, and
+   * may die there. Nobody else then knows whether the new cluster exists, so the next failover must replace
+   * that one too. `seen` has the proposals that the sender knows of. The receiver refuses if it has recorded
+   * another one since, so two operators at once don't make two clusters.
+   */
   proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
-  /** Tells the source to begin, once all members have recorded the proposal. See `FailoverPlan` for `sites`. */
+  /**
+   * Tells the source to begin, once all members have recorded the proposal. See `FailoverPlan` for `sites`.
+   */
   begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
 
@@ -85,16 +95,25 @@ const SITE_RESPONSE = z.object({
 type SiteQuery = z.infer<typeof SITE_QUERY>;
 type SiteResponse = z.infer<typeof SITE_RESPONSE>;
 
-/** How long to wait for a member's response. The members of a lost site take all of it, until the brokers have noticed the loss. */
+/**
+ * How long to wait for a member's response. The members of a lost site take all of it, until the brokers have
+ * noticed the loss.
+ */
 const RESPONSE_TIMEOUT_MS = 1000;
 /** How long to wait for the source to begin the failover. It syncs its recovery intent first. */
 const BEGIN_TIMEOUT_MS = 3000;
-/** The most proposed failovers that a member records, because a lineage can't name more. A cluster that is not named keeps its writes until an operator decides. */
+/**
+ * The most proposed failovers that a member records, because a lineage can't name more. A cluster that is not
+ * named keeps its writes until an operator decides.
+ */
 const PROPOSALS_MAX = 2;
 /** The most that a standby may lag for a switch to go ahead. */
 const LAG_MS_MAX = 1000;
 
-/** Carries out an operator's switch or failover by their rules, answers the other members about them, and knows the lag of the standbys. */
+/**
+ * Carries out an operator's switch or failover by their rules, answers the other members about them, and
+ * knows the lag of the standbys.
+ */
 export class SiteRequestHandler {
   #lag = new StandbyLag();
   #membership: Membership;
@@ -109,7 +128,10 @@ export class SiteRequestHandler {
     this.#membership = dependencies.membership;
   }
 
-  /** The name and lag of each standby, by its id in hexadecimal. Only a leader knows them. The lag is unknown until a standby has acknowledged an entry to it. */
+  /**
+   * The name and lag of each standby, by its id in hexadecimal. Only a leader knows them. The lag is unknown
+   * until a standby has acknowledged an entry to it.
+   */
   get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
     const { view, clock } = this.dependencies;
     const { peers } = view().raft;

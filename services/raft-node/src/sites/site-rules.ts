@@ -1,7 +1,7 @@
 /**
- * Decides whether the votes may move to a site, and says what that means for the operator. The rules are pure: a member asks all members how
- * they are, and carries out the plan that it gets here. A switch is one joint change, so Raft keeps it safe, and the rules only keep its
- * pause short.
+ * Decides whether the votes may move to a site, and says what that means for the operator. The rules are
+ * pure: a member asks all members how they are, and carries out the plan that it gets here. A switch is one
+ * joint change, so Raft keeps it safe, and the rules only keep its pause short.
  */
 import { hexId } from "@quorate/base";
 import type { LogEnd } from "@quorate/lineage";
@@ -25,11 +25,16 @@ export interface SiteReport {
   /** True if the member serves, can apply entries, and no alarm names it. */
   readonly isSound: boolean;
   readonly hasLeader: boolean;
-  /** True if the member has followed a recovery and lacks its entry, so that it can't help to elect a leader. */
+  /**
+   * True if the member has followed a recovery and lacks its entry, so that it can't help to elect a leader.
+   */
   readonly isAwaiting?: boolean | undefined;
   /** When the leader wrote its newest revision, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
-  /** The ids of the clusters of earlier failovers that were proposed to the member, and whose outcome it doesn't know. */
+  /**
+   * The ids of the clusters of earlier failovers that were proposed to the member, and whose outcome it
+   * doesn't know.
+   */
   readonly abandoned?: readonly bigint[] | undefined;
 }
 
@@ -47,7 +52,8 @@ export function parseSites(list: string): string[] {
 /**
  * Returns the plan for moving the votes to the sites in `list`, or why that is refused.
  *
- * @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags more.
+ * @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags
+ *   more.
  */
 export function planSwitch(
   list: string,
@@ -92,7 +98,10 @@ export function planSwitch(
   return { ...plan, notes, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
 }
 
-/** Returns a warning if the switch reduces the number of voters. An operator who returns to three zones may name only one of them, and would get a single voter. */
+/**
+ * Returns a warning if the switch reduces the number of voters. An operator who returns to three zones may
+ * name only one of them, and would get a single voter.
+ */
 function fewerVotersWarning(
   site: string,
   voters: number,
@@ -107,7 +116,10 @@ function fewerVotersWarning(
   );
 }
 
-/** Whether the cluster can fail over. That is also true until a failover has taken a write: it may have given the votes to all sites, and must be repeated if its source is lost. */
+/**
+ * Whether the cluster can fail over. That is also true until a failover has taken a write: it may have given
+ * the votes to all sites, and must be repeated if its source is lost.
+ */
 export function hasStandbys(membership: Membership): boolean {
   return membership.isUnused === true || standbysOf(membership).length > 0;
 }

@@ -12,7 +12,10 @@ const DOWNSAMPLE_AT = 2048;
 /** The largest relative error that downsampling adds to a lag. */
 const PRECISION = 0.05;
 
-/** Remembers when this member applied which entry, to tell how far a standby is behind. Its own clock is enough for that. */
+/**
+ * Remembers when this member applied which entry, to tell how far a standby is behind. Its own clock is
+ * enough for that.
+ */
 export class StandbyLag {
   #samples: Sample[] = [];
 
@@ -30,7 +33,8 @@ export class StandbyLag {
   /**
    * Returns the lag of a standby.
    *
-   * @param match The last entry that the standby has stored. If that is before all samples, the lag counts from the oldest one.
+   * @param match The last entry that the standby has stored. If that is before all samples, the lag counts
+   *   from the oldest one.
    */
   measure(match: number, now: Instant): Lag {
     const samples = this.#samples;
@@ -42,7 +46,10 @@ export class StandbyLag {
     };
   }
 
-  /** Drops each sample whose neighbours are close to each other, relative to their age. Fewer than a thousand samples remain for a year. */
+  /**
+   * Drops each sample whose neighbours are close to each other, relative to their age. Fewer than a thousand
+   * samples remain for a year.
+   */
   #downsample(now: Instant): void {
     let keptAt = -Infinity;
     this.#samples = this.#samples.filter(({ at }, index, all) => {

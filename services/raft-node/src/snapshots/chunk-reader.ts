@@ -4,7 +4,10 @@ import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
 import type { ColumnRows } from "@quorate/wire";
 
 export interface ChunkReaderOptions {
-  /** The columns, in the order in which they are read. A column may be given as rows in memory instead of a name. */
+  /**
+   * The columns, in the order in which they are read. A column may be given as rows in memory instead of a
+   * name.
+   */
   readonly columns: readonly (StateColumn | ColumnRows)[];
   /** The first row of a column, if it is not read from its beginning. */
   readonly from?: { readonly [column in StateColumn]?: Uint8Array };
@@ -24,7 +27,10 @@ interface Section {
 
 type RowIterator = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
 
-/** Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for it. */
+/**
+ * Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for
+ * it.
+ */
 export class ChunkReader implements Disposable {
   readonly #columns: { readonly column: string; readonly rows: RowIterator }[];
   readonly #total = { rows: 0, bytes: 0 };

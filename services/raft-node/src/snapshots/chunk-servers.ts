@@ -19,13 +19,16 @@ interface ChunkServerDependencies {
   readonly clock: Clock;
 }
 
-/** Requests that may wait at once: enough for the windows of a few receivers. Further ones get no response, and are sent again. */
+/**
+ * Requests that may wait at once: enough for the windows of a few receivers. Further ones get no response,
+ * and are sent again.
+ */
 const SNAPSHOT_REQUESTS_MAX = 64;
 const BACKUP_REQUESTS_MAX = 32;
 
 /**
- * Sends chunks of this member's state to other members. The subject names the requester, and the broker's permissions
- * guarantee that it is right.
+ * Sends chunks of this member's state to other members. The subject names the requester, and the broker's
+ * permissions guarantee that it is right.
  */
 export function createSnapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },

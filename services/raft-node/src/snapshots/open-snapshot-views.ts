@@ -26,8 +26,9 @@ const VIEWS_MAX = 2;
 const IDLE_TIMEOUT_MS = 30_000;
 
 /**
- * The views of the state that are being read, one for each reader. A further reader must wait until one has ended. Closing another view
- * instead would make a backup fail, and could keep many members from ever finishing their snapshots.
+ * The views of the state that are being read, one for each reader. A further reader must wait until one has
+ * ended. Closing another view instead would make a backup fail, and could keep many members from ever
+ * finishing their snapshots.
  */
 export class OpenSnapshotViews<Reader> {
   readonly #views = new Map<Reader, OpenView>();

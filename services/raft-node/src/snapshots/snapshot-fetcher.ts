@@ -20,7 +20,10 @@ export interface SnapshotFetcherOptions {
 
 type FetchEffect = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
-/** The progress of a fetch. `written` <= `next` <= `requested` <= `written` + window. Chunks before `written` are on disk, those before `next` are with the applier, and those before `requested` are requested. */
+/**
+ * The progress of a fetch. `written` <= `next` <= `requested` <= `written` + window. Chunks before `written`
+ * are on disk, those before `next` are with the applier, and those before `requested` are requested.
+ */
 interface Transfer {
   readonly fetch: FetchEffect;
   readonly chunks: ChunkFetcher;
@@ -45,7 +48,10 @@ const FAILURE_MESSAGES = {
   malformed: "a malformed chunk",
 };
 
-/** Fetches a snapshot chunk by chunk, and gives the chunks to the applier in their order, only as fast as it writes them. */
+/**
+ * Fetches a snapshot chunk by chunk, and gives the chunks to the applier in their order, only as fast as it
+ * writes them.
+ */
 export class SnapshotFetcher {
   #transfer: Transfer | undefined;
 
@@ -135,7 +141,8 @@ export class SnapshotFetcher {
       }
       const sequence = transfer.requested;
       transfer.requested += 1;
-      // A request counts against the rate at once. Otherwise a whole window would be requested together, and delay the sender's writes.
+      // A request counts against the rate at once. Otherwise a whole window would be requested together, and
+      // delay the sender's writes.
       transfer.pacer.charge(0, now); // the time of a stall gives no credit
       transfer.pacer.charge(transfer.chunkBytes, now);
       const expectedBytes = transfer.chunkBytes;

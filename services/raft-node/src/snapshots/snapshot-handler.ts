@@ -25,7 +25,10 @@ export class SnapshotHandler {
   readonly #snapshots: OpenSnapshotViews<MemberId>;
   /** By transfer, because a gateway may make several backups at once. */
   readonly #backups: OpenSnapshotViews<number>;
-  /** Incremental backups have their own limit of views, so that a continuous backup neither waits for full ones nor blocks them. */
+  /**
+   * Incremental backups have their own limit of views, so that a continuous backup neither waits for full
+   * ones nor blocks them.
+   */
   readonly #incrementalBackups: OpenSnapshotViews<number>;
   readonly #staging: SnapshotStaging;
   #installing = false;
@@ -95,8 +98,9 @@ export class SnapshotHandler {
   }
 
   /**
-   * Divides one budget among all open views. The receivers, the main thread and the broker count in chunks too, so their memory follows.
-   * Letting a view wait for the budget would keep a joining member out for as long as a slow backup runs.
+   * Divides one budget among all open views. The receivers, the main thread and the broker count in chunks
+   * too, so their memory follows. Letting a view wait for the budget would keep a joining member out for as
+   * long as a slow backup runs.
    */
   #chunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
     const views = this.#snapshots.size + this.#backups.size + this.#incrementalBackups.size;

@@ -21,7 +21,10 @@ interface IncomingSnapshot {
   bytes: number;
 }
 
-/** Writes the chunks of a snapshot to a database beside the state. They become the state only after all checks. */
+/**
+ * Writes the chunks of a snapshot to a database beside the state. They become the state only after all
+ * checks.
+ */
 export class SnapshotStaging {
   #incoming: IncomingSnapshot | undefined;
   #sealed: number | undefined;

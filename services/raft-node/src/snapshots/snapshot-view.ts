@@ -26,8 +26,9 @@ interface ChunkRequest {
 }
 
 /**
- * The state at one position, in chunks. All iterators are created in one turn of the thread that writes, so they show
- * the same moment, also while the state changes. The caller must dispose of a view, because it keeps old data on disk.
+ * The state at one position, in chunks. All iterators are created in one turn of the thread that writes, so
+ * they show the same moment, also while the state changes. The caller must dispose of a view, because it
+ * keeps old data on disk.
  */
 export class SnapshotView implements Disposable {
   readonly position: AppliedPosition;
@@ -60,8 +61,8 @@ export class SnapshotView implements Disposable {
   }
 
   /**
-   * Calls `respond` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile. There is no
-   * chunk if it is no longer kept, too far ahead, or after the end.
+   * Calls `respond` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile.
+   * There is no chunk if it is no longer kept, too far ahead, or after the end.
    *
    * @param part Default: the whole chunk.
    */

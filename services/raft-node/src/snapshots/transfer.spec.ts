@@ -330,7 +330,9 @@ function changed(bytes: Uint8Array, change: (rows: Uint8Array) => void): Uint8Ar
   return encodeSnapshotChunk({ ...chunk, rows });
 }
 
-/** Changes a letter of a user's value. The receiver reads the rows about the state itself, but none of these. */
+/**
+ * Changes a letter of a user's value. The receiver reads the rows about the state itself, but none of these.
+ */
 function changeValue(rows: Uint8Array): void {
   const at = Buffer.from(rows).indexOf("vvvv");
   if (at !== -1) rows[at]! ^= 1;

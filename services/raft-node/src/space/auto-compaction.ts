@@ -12,7 +12,10 @@ export type ScheduledCompaction =
   | { readonly mode: "revision"; readonly revisions: number; readonly everyMs: number };
 
 const HOUR_MS = 3_600_000;
-/** A shorter period would compact more often than is useful, and would need samples faster than timers are exact. */
+/**
+ * A shorter period would compact more often than is useful, and would need samples faster than timers are
+ * exact.
+ */
 export const PERIOD_MS_MIN = 1000;
 /** Keeps the list of samples bounded. With this period a sample is taken every 6 minutes. */
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
@@ -26,7 +29,8 @@ const SAMPLES_PER_PERIOD = 10;
 /**
  * Parses etcd's two flags. A bare number means hours, or revisions in the mode "revision".
  *
- * @returns `undefined` if auto-compaction is off (retention 0, except in the mode "space"). "invalid" if `retention` does not fit the mode.
+ * @returns `undefined` if auto-compaction is off (retention 0, except in the mode "space"). "invalid" if
+ *   `retention` does not fit the mode.
  */
 export function parseAutoCompaction(
   mode: AutoCompactionMode,
@@ -44,7 +48,9 @@ export function parseAutoCompaction(
   return mode === "space" ? { mode, keptMs: Math.round(periodMs) } : { mode, periodMs };
 }
 
-/** Decides up to which revision the store is compacted. Has no clock: callers pass the time in milliseconds. */
+/**
+ * Decides up to which revision the store is compacted. Has no clock: callers pass the time in milliseconds.
+ */
 export interface CompactionSchedule {
   /** How often `sample` must be called. */
   readonly everyMs: number;
@@ -55,8 +61,8 @@ export interface CompactionSchedule {
    */
   sample(revision: Revision, now: number): Revision | undefined;
   /**
-   * The store was compacted to `revision`, by this leader or by a client. Until this call `sample` returns the same
-   * revision again.
+   * The store was compacted to `revision`, by this leader or by a client. Until this call `sample` returns
+   * the same revision again.
    */
   succeeded(revision: Revision, now: number): void;
 }

@@ -23,8 +23,8 @@ export interface AutoCompactorDependencies {
 /**
  * Compacts the store while this member leads. It proposes a compaction like any client.
  *
- * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so
- * "already compacted" counts as success.
+ * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless,
+ * so "already compacted" counts as success.
  */
 export class AutoCompactor {
   constructor(private readonly dependencies: AutoCompactorDependencies) {}
@@ -67,7 +67,10 @@ export function proposeCompaction(
   );
 }
 
-/** Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the others once it is started. */
+/**
+ * Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the
+ * others once it is started.
+ */
 export function createAutoCompactionTicker(
   setting: ScheduledCompaction,
   dependencies: Omit<AutoCompactorDependencies, "schedule"> & { readonly scheduler: Scheduler },
@@ -80,7 +83,10 @@ export function createAutoCompactionTicker(
   return new Ticker({ intervalMs: schedule.everyMs }, { clock, scheduler, tick });
 }
 
-/** Returns why a compaction has failed, or `undefined` if the store is compacted, by this leader or by a client. */
+/**
+ * Returns why a compaction has failed, or `undefined` if the store is compacted, by this leader or by a
+ * client.
+ */
 function decodeFailureReason(bytes: Uint8Array): string | undefined {
   const response = decodeNodeResponse(bytes);
   if (response.kind === "refused") return response.refusal.reason;

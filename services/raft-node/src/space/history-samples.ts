@@ -1,6 +1,9 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** A sample of the store's history: it had reached `revision` by the time `at`, in milliseconds. So older history is at least that old. */
+/**
+ * A sample of the store's history: it had reached `revision` by the time `at`, in milliseconds. So older
+ * history is at least that old.
+ */
 export interface HistorySample {
   readonly at: number;
   readonly revision: Revision;
@@ -47,17 +50,24 @@ export interface HistoryState {
 export const COMPACTION_THRESHOLD = 0.75;
 /** A compaction frees this fraction of the quota more than it must, so that compactions are rare. */
 const EXTRA_FREE_FRACTION = 0.05;
-/** Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the store, which starts the compaction earlier. They count up to the fraction `fractionMax` of the quota. */
+/**
+ * Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the
+ * store, which starts the compaction earlier. They count up to the fraction `fractionMax` of the quota.
+ */
 const LOOKAHEAD = { ms: 1000, fractionMax: 0.15 };
 const SAMPLES_MAX = 1024;
 
-/** Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the quotas of prefixes. */
+/**
+ * Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the
+ * quotas of prefixes.
+ */
 export function chooseCompactionRevision(
   history: HistoryState,
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
   const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = history;
-  // The last compaction is still deleting rows. Only when it is done does the size of the store show whether another one is needed.
+  // The last compaction is still deleting rows. Only when it is done does the size of the store show whether
+  // another one is needed.
   if (freedRevision < compactRevision) return undefined;
   const lookaheadBytes = Math.min(
     writtenSince(history, present.at - LOOKAHEAD.ms),
@@ -87,7 +97,10 @@ export function estimateRetainedBytes(history: HistoryState, { keptMs }: SpacePo
   return history.storedBytes - Math.max(0, estimateHistoryBytes(history) - youngBytes);
 }
 
-/** Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION` of the quota. */
+/**
+ * Returns the time at which enough history will be old enough for a compaction to free `EXTRA_FREE_FRACTION`
+ * of the quota.
+ */
 export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
   const targetWrittenBytes = writtenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
   return (
@@ -97,7 +110,8 @@ export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }:
 }
 
 /**
- * Returns the samples of a member that starts. The store has no times, so history of unknown age counts as written now.
+ * Returns the samples of a member that starts. The store has no times, so history of unknown age counts as
+ * written now.
  *
  * @param ages Oldest first.
  */
@@ -117,8 +131,8 @@ export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now:
 }
 
 /**
- * Adds a sample, and drops those of history that is already deleted. If there are still too many, it drops the one whose neighbours are
- * closest in time.
+ * Adds a sample, and drops those of history that is already deleted. If there are still too many, it drops
+ * the one whose neighbours are closest in time.
  */
 export function withSample(
   samples: readonly HistorySample[],
@@ -128,8 +142,8 @@ export function withSample(
   const first = samples.findLastIndex(({ revision }) => revision <= freedRevision);
   const remaining = [...samples.slice(Math.max(0, first)), sample];
   if (remaining.length <= SAMPLES_MAX) return remaining;
-  // Dropping a sample leaves a gap in which the age of revisions is unknown, and that can delay a compaction. Gaps among recent samples
-  // matter most, so the length of a gap is divided by its age.
+  // Dropping a sample leaves a gap in which the age of revisions is unknown, and that can delay a compaction.
+  // Gaps among recent samples matter most, so the length of a gap is divided by its age.
   const gapCost = (index: number): number =>
     (remaining[index + 1]!.at - remaining[index - 1]!.at) / (1 + sample.at - remaining[index - 1]!.at);
   let cheapest = 1;
@@ -138,7 +152,10 @@ export function withSample(
   return remaining.toSpliced(cheapest, 1);
 }
 
-/** Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that sample count. */
+/**
+ * Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that
+ * sample count.
+ */
 function writtenSince({ samples, present }: HistoryState, time: number): number {
   const before = samples.findLast(({ at }) => at <= time) ?? samples[0] ?? present;
   return present.writtenBytes - before.writtenBytes;
@@ -150,7 +167,10 @@ function writtenUpTo(history: HistoryState, revision: Revision): number {
 
 type Axis = "revision" | "writtenBytes";
 
-/** Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are taken to be equally large. */
+/**
+ * Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are
+ * taken to be equally large.
+ */
 function interpolate(
   { samples, present }: HistoryState,
   inputAxis: Axis,

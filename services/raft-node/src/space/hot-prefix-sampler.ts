@@ -14,8 +14,9 @@ const SAMPLE_SPACING = { quotaFraction: 1 / 1024, bytesMin: 1024, bytesMax: 256 
 type Put = Extract<RequestOp, { kind: "put" }>["request"];
 
 /**
- * Finds the prefix that gets most of the written bytes, from samples of the log. The sizes of prefixes can't tell that: a key that is
- * rewritten again and again fills the store with history, while its prefix keeps its size.
+ * Finds the prefix that gets most of the written bytes, from samples of the log. The sizes of prefixes can't
+ * tell that: a key that is rewritten again and again fills the store with history, while its prefix keeps its
+ * size.
  */
 export class HotPrefixSampler {
   /** The sampled keys as binary strings, oldest first. */

@@ -6,7 +6,10 @@ import { decodeCommandBatch } from "@quorate/wire";
 /** The fixed cost of a put and of a lease, as in etcd (server/storage/quota.go). */
 const PUT_BYTES = 256;
 const LEASE_BYTES = 64;
-/** The highest cost per encoded byte. An empty put in a transaction reaches it: its tags and lengths take 4 bytes. */
+/**
+ * The highest cost per encoded byte. An empty put in a transaction reaches it: its tags and lengths take 4
+ * bytes.
+ */
 const COST_PER_BYTE_MAX = PUT_BYTES / 4 + 1;
 
 /** Returns an upper bound of {@link costOfBatch}, without decoding the commands. */
@@ -14,7 +17,10 @@ export function costOfBatchMax(data: Uint8Array): number {
   return data.length * COST_PER_BYTE_MAX;
 }
 
-/** Returns the bytes that the commands of a proposal count against the quota. 0 if it can't be decoded: the applier ignores it. */
+/**
+ * Returns the bytes that the commands of a proposal count against the quota. 0 if it can't be decoded: the
+ * applier ignores it.
+ */
 export function costOfBatch(data: Uint8Array): number {
   return (tryDecode(decodeCommandBatch, data) ?? []).reduce((sum, command) => sum + costOf(command), 0);
 }

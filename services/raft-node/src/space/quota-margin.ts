@@ -26,11 +26,12 @@ export interface LeaderState {
 }
 
 /**
- * Lets the workers of a queue write while NOSPACE is active, because a queue that has filled the store can shrink only through their
- * writes. The client library marks their requests.
+ * Lets the workers of a queue write while NOSPACE is active, because a queue that has filled the store can
+ * shrink only through their writes. The client library marks their requests.
  *
- * The leader rewrites the proposal: it deactivates the alarm before each marked request, and activates the alarm again after it. An entry
- * is applied as a whole, so no client sees the alarm missing, and the state machine needs no rule for it.
+ * The leader rewrites the proposal: it deactivates the alarm before each marked request, and activates the
+ * alarm again after it. An entry is applied as a whole, so no client sees the alarm missing, and the state
+ * machine needs no rule for it.
  */
 export class QuotaMargin {
   #term: Term | undefined;
@@ -40,13 +41,14 @@ export class QuotaMargin {
   #alarmsKnownFrom = 0;
 
   /**
-   * @param bytes Workers may pass the alarm while the store holds from `min` to `max` bytes. An alarm in a smaller store may have been
-   *   raised by an operator, and must stop the workers too.
+   * @param bytes Workers may pass the alarm while the store holds from `min` to `max` bytes. An alarm in a
+   *   smaller store may have been raised by an operator, and must stop the workers too.
    */
   constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
 
   /**
-   * Rewrites a proposal if one of its requests may use the margin. Every proposal must pass through this method.
+   * Rewrites a proposal if one of its requests may use the margin. Every proposal must pass through this
+   * method.
    *
    * @returns The entry to propose, which is `proposed` unless it was rewritten.
    */
@@ -69,7 +71,10 @@ function mayUseMargin({ kind, bytes }: RawCommand): boolean {
   return (kind === "txn" || kind === "lease-grant") && hasQuotaMarginFlag(bytes);
 }
 
-/** Returns an entry that deactivates the alarms around each request that may use the margin. It has no trace contexts, because these name commands by their positions. */
+/**
+ * Returns an entry that deactivates the alarms around each request that may use the margin. It has no trace
+ * contexts, because these name commands by their positions.
+ */
 function withoutAlarms(
   commands: readonly RawCommand[],
   alarms: readonly Alarm[],

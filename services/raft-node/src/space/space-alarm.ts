@@ -7,7 +7,10 @@ import { ownProposal, type LeadershipChange, type RaftMessage } from "../message
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 import { QuotaMargin, type ProposedEntry } from "./quota-margin";
 
-/** How an alarm ends. "auto": once its cause is gone. "manual" works like etcd: the alarm stays until an operator deactivates it. */
+/**
+ * How an alarm ends. "auto": once its cause is gone. "manual" works like etcd: the alarm stays until an
+ * operator deactivates it.
+ */
 export type AlarmClearing = "auto" | "manual";
 
 export interface QuotaOptions {
@@ -25,16 +28,21 @@ interface AlarmProposal {
   readonly action: AlarmRequest["action"];
 }
 
-/** The alarm is cleared below this fraction of the quota. With a fraction of 1, the next write would raise it again. */
+/**
+ * The alarm is cleared below this fraction of the quota. With a fraction of 1, the next write would raise it
+ * again.
+ */
 const CLEAR_BELOW_FRACTION = 0.9;
-/** The workers of queues may fill the store up to this multiple of the quota. Then they wait for a compaction. */
+/**
+ * The workers of queues may fill the store up to this multiple of the quota. Then they wait for a compaction.
+ */
 const MARGIN_FACTOR = 1.25;
 
 /**
- * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many clients.
- * Before a proposal that would reach the quota, it proposes an entry that activates NOSPACE. While the alarm is active,
- * every member refuses the requests that take space when it applies them. So a refusal is definite, and all members
- * follow one rule.
+ * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many
+ * clients. Before a proposal that would reach the quota, it proposes an entry that activates NOSPACE. While
+ * the alarm is active, every member refuses the requests that take space when it applies them. So a refusal
+ * is definite, and all members follow one rule.
  *
  * Proposals that are already on their way are still applied. The store may exceed the quota by the limit for
  * uncommitted entries. The workers of queues may go further: see {@link QuotaMargin}.
@@ -94,7 +102,8 @@ export class SpaceAlarm {
 
   #reachesQuota(data: Uint8Array): boolean {
     const freeBytes = this.options.quotaBytes - this.#condition.storedBytes;
-    if (costOfBatchMax(data) < freeBytes) return false; // far below the quota, so the exact cost does not matter
+    // Far below the quota, so the exact cost does not matter.
+    if (costOfBatchMax(data) < freeBytes) return false;
     const cost = costOfBatch(data);
     return cost > 0 && cost >= freeBytes;
   }
@@ -104,8 +113,9 @@ export class SpaceAlarm {
   }
 
   /**
-   * Proposes the next step of counting the keys of a large prefix that got a quota. The steps go through the log, so all members have the
-   * same count at each entry. Only one step is under way at a time, so the writes of clients get in between.
+   * Proposes the next step of counting the keys of a large prefix that got a quota. The steps go through the
+   * log, so all members have the same count at each entry. Only one step is under way at a time, so the
+   * writes of clients get in between.
    */
   #countKeys(): void {
     if (this.#condition.isCountingQuotas !== true || this.#leadership?.established !== true) return;

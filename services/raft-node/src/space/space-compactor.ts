@@ -1,19 +1,21 @@
 /**
  * The mode "space" of automatic compaction: it keeps as much history as fits into the quota.
  *
- * etcd's modes keep the history of a fixed time, or a fixed number of revisions. Neither looks at its size. So a burst of writes can fill
- * the store and raise the alarm NOSPACE, while a quiet store drops history for which it has space.
+ * etcd's modes keep the history of a fixed time, or a fixed number of revisions. Neither looks at its size.
+ * So a burst of writes can fill the store and raise the alarm NOSPACE, while a quiet store drops history for
+ * which it has space.
  *
- * This mode compacts when the store nears three quarters of its quota, and only as far as needed. It never compacts history that is younger
- * than `keptMs`. For that it must know how old a revision is, and how many bytes a compaction up to it would free. The store knows neither.
- * So every member takes *samples* of the time, the revision and the bytes written so far, and a new leader has them at once.
- * `history-samples.ts` estimates from them. For example, if 300 MiB must be freed, the leader compacts up to the revision by which 300 MiB
- * had been written since the last compacted revision. The estimate may be wrong, so the next compaction waits until the rows of this one
- * are deleted.
+ * This mode compacts when the store nears three quarters of its quota, and only as far as needed. It never
+ * compacts history that is younger than `keptMs`. For that it must know how old a revision is, and how many
+ * bytes a compaction up to it would free. The store knows neither. So every member takes *samples* of the
+ * time, the revision and the bytes written so far, and a new leader has them at once. `history-samples.ts`
+ * estimates from them. For example, if 300 MiB must be freed, the leader compacts up to the revision by which
+ * 300 MiB had been written since the last compacted revision. The estimate may be wrong, so the next
+ * compaction waits until the rows of this one are deleted.
  *
- * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the gateways how much space is left,
- * and each of them refuses the clients that write most (see the gateway's `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's
- * own check behind theirs.
+ * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the
+ * gateways how much space is left, and each of them refuses the clients that write most (see the gateway's
+ * `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's own check behind theirs.
  */
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
@@ -43,7 +45,10 @@ export interface SpaceCompactorDependencies {
   readonly liveBytes: () => number;
   /** How old some past revisions are, as the member's timeline knows it at the start. */
   readonly historyAges: readonly RevisionAge[];
-  /** Called on every member when the free space has changed noticeably. The leader passes it on to the gateways. */
+  /**
+   * Called on every member when the free space has changed noticeably. The leader passes it on to the
+   * gateways.
+   */
   readonly freeSpaceChanged: (freeSpace: () => StoreCapacity) => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -51,18 +56,33 @@ export interface SpaceCompactorDependencies {
 
 type Proposal = Extract<RaftMessage, { kind: "propose" }>;
 
-/** A sample is taken after `quotaFraction` of the quota was written, or `retentionFraction` of the minimum retention has passed. */
+/**
+ * A sample is taken after `quotaFraction` of the quota was written, or `retentionFraction` of the minimum
+ * retention has passed.
+ */
 const SAMPLE_EVERY = { quotaFraction: 1 / 256, retentionFraction: 1 / 20 };
-/** The gateways are notified again when the free space or the history has changed by this fraction of the free space. */
+/**
+ * The gateways are notified again when the free space or the history has changed by this fraction of the free
+ * space.
+ */
 const NOTIFY_FRACTION = 1 / 16;
 /** A compaction without a response, or one that failed, is proposed again after this time. */
 const RETRY_MS = 2000;
-/** A physical compaction that makes no progress for this long counts as failed. The next compaction starts it again. */
+/**
+ * A physical compaction that makes no progress for this long counts as failed. The next compaction starts it
+ * again.
+ */
 const STALLED_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
-/** The leader lets a proposal use the second half of the reserved space (see `reservedStoreBytes`) if it takes at most this fraction of the free space. */
+/**
+ * The leader lets a proposal use the second half of the reserved space (see `reservedStoreBytes`) if it takes
+ * at most this fraction of the free space.
+ */
 const SMALL_PROPOSAL_FRACTION = 1 / 64;
-/** A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't counted in `#pending`. */
+/**
+ * A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't
+ * counted in `#pending`.
+ */
 const NEGLIGIBLE_FRACTION = 1 / 4096;
 
 /** Runs on every member and takes samples. Only on the leader does it propose compactions. */
@@ -80,8 +100,8 @@ export class SpaceCompactor {
   /** The cost of the proposals that are not applied yet. */
   #pending = { term: 0, bytes: 0 };
   /**
-   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the responses before the new size.
-   * `undefined` except between these two reports.
+   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the
+   * responses before the new size. `undefined` except between these two reports.
    */
   #uncountedBytes: number | undefined;
 
@@ -132,7 +152,10 @@ export class SpaceCompactor {
     if (isDone || this.#hasChanged) this.check();
   }
 
-  /** Takes a sample, notifies the gateways, and compacts, each if it is due. It must also be called regularly, because history grows old without a change of the store. */
+  /**
+   * Takes a sample, notifies the gateways, and compacts, each if it is due. It must also be called regularly,
+   * because history grows old without a change of the store.
+   */
   check(): void {
     this.#bytesAtLastCheck = this.#size.storedBytes;
     this.#sample();
@@ -147,8 +170,9 @@ export class SpaceCompactor {
   }
 
   /**
-   * Checks a proposal of a gateway. Gateways refuse the clients that fill the store with history. But each gateway knows only its own
-   * writes. So the leader refuses a whole proposal before history would raise NOSPACE.
+   * Checks a proposal of a gateway. Gateways refuse the clients that fill the store with history. But each
+   * gateway knows only its own writes. So the leader refuses a whole proposal before history would raise
+   * NOSPACE.
    *
    * @returns The proposal to go on with; `undefined` if it must be refused.
    */
@@ -181,7 +205,9 @@ export class SpaceCompactor {
     return { ...proposal, requester: { ...requester, respond } };
   }
 
-  /** While NOSPACE is active, members refuse single requests. So the leader needn't refuse a whole proposal. */
+  /**
+   * While NOSPACE is active, members refuse single requests. So the leader needn't refuse a whole proposal.
+   */
   get #hasAlarm(): boolean {
     return this.dependencies.view().condition.alarms.some(({ type }) => type === "no-space");
   }

@@ -3,15 +3,24 @@ interface SizeSample {
   readonly bytes: number;
 }
 
-/** The rate of growth is measured over the time in which the store last changed by `quotaFraction` of the quota, but over `msMax` at most. */
+/**
+ * The rate of growth is measured over the time in which the store last changed by `quotaFraction` of the
+ * quota, but over `msMax` at most.
+ */
 const RATE_WINDOW = { quotaFraction: 0.05, msMax: 3_600_000 };
-/** The size of the store is recorded when it differs from the last recorded size by `quotaFraction` of the quota, or after `ms`. */
+/**
+ * The size of the store is recorded when it differs from the last recorded size by `quotaFraction` of the
+ * quota, or after `ms`.
+ */
 const SAMPLE_EVERY = { quotaFraction: 0.01, ms: 10_000 };
 /** A store has stopped growing if it is no larger than it was this many milliseconds ago. */
 const NO_GROWTH_MS = 5 * 60_000;
 const SAMPLES_MAX = 1024;
 
-/** Tells when a store will be full if it goes on growing as it did. Has no clock: callers pass the time in milliseconds. */
+/**
+ * Tells when a store will be full if it goes on growing as it did. Has no clock: callers pass the time in
+ * milliseconds.
+ */
 export class SpaceForecast {
   /** Oldest first. */
   readonly #samples: SizeSample[] = [];

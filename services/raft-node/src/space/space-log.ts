@@ -4,7 +4,9 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { Alarm } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 
-/** A warning is repeated after this time, or when the store passes one of the fractions of the quota below. */
+/**
+ * A warning is repeated after this time, or when the store passes one of the fractions of the quota below.
+ */
 const REPEAT_MS = 3_600_000;
 const WARNING_FRACTIONS = [0.5, 0.8, 0.9];
 

@@ -18,10 +18,16 @@ interface StoreState {
 
 /** A store can fill between two ticks. So it is also checked after a change by this fraction of the quota. */
 const CHECK_EVERY_FRACTION = 0.01;
-/** Without automatic compaction, the status says for this long after a compaction that clients compact the store. */
+/**
+ * Without automatic compaction, the status says for this long after a compaction that clients compact the
+ * store.
+ */
 const CLIENT_COMPACTION_MS = 3_600_000;
 
-/** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
+/**
+ * Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode
+ * "space".
+ */
 export class SpaceMonitor {
   readonly #compactor: SpaceCompactor | undefined;
   readonly #forecast: SpaceForecast;
@@ -95,7 +101,9 @@ export class SpaceMonitor {
     this.#changed(condition);
   }
 
-  /** Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}. */
+  /**
+   * Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}.
+   */
   withKeySampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
@@ -123,7 +131,10 @@ export class SpaceMonitor {
     };
   }
 
-  /** The bytes on which the forecast and the warnings are based. In the mode "space" they exclude the history that may be compacted when needed. */
+  /**
+   * The bytes on which the forecast and the warnings are based. In the mode "space" they exclude the history
+   * that may be compacted when needed.
+   */
   get #retainedBytes(): number {
     return this.#compactor?.retainedBytes ?? this.#storedBytes;
   }

@@ -18,7 +18,10 @@ export interface BallastOptions {
 export interface BallastDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Returns how many bytes this process may still write to the file system of a directory. Default: asks the file system. */
+  /**
+   * Returns how many bytes this process may still write to the file system of a directory. Default: asks the
+   * file system.
+   */
   readonly freeBytes?: (directory: string) => Promise<number>;
 }
 
@@ -26,14 +29,17 @@ export interface BallastDependencies {
 export const BALLAST_CHECK_MS = 10_000;
 /** The ballast takes at most this fraction of the free space, so that it does not fill the disk itself. */
 const FREE_FRACTION_MAX = 1 / 4;
-/** The file is written and synced in steps of this size, so that the syncs of the log wait for one step at most. */
+/**
+ * The file is written and synced in steps of this size, so that the syncs of the log wait for one step at
+ * most.
+ */
 const STEP_BYTES = 1024 * 1024;
 const STEP_PAUSE_MS = 20;
 
 /**
- * Reserves space for a full disk: a file of random bytes beside the databases. A member ends when its disk is full. It
- * needs free space to open its databases again, because RocksDB writes new files during recovery. `deleteBallast` frees
- * the space.
+ * Reserves space for a full disk: a file of random bytes beside the databases. A member ends when its disk is
+ * full. It needs free space to open its databases again, because RocksDB writes new files during recovery.
+ * `deleteBallast` frees the space.
  */
 export class Ballast implements AsyncDisposable {
   #timer: Timer | undefined;
@@ -55,7 +61,10 @@ export class Ballast implements AsyncDisposable {
     });
   }
 
-  /** Grows the ballast to its full size, if there is enough free space. Never throws, because a member can run without a ballast. */
+  /**
+   * Grows the ballast to its full size, if there is enough free space. Never throws, because a member can run
+   * without a ballast.
+   */
   async growIfPossible(): Promise<void> {
     const { dataDir, ballastBytes } = this.options;
     const { logger } = this.dependencies;
@@ -99,8 +108,8 @@ export class Ballast implements AsyncDisposable {
 /* eslint-disable quorate/no-blocking-calls -- the rest runs at the start, or when the start has failed */
 
 /**
- * Called before the databases are opened. Removes the ballast if the disk is nearly full, and shrinks it if the option
- * is smaller now.
+ * Called before the databases are opened. Removes the ballast if the disk is nearly full, and shrinks it if
+ * the option is smaller now.
  */
 export function trimBallastAtStart(
   options: BallastOptions,

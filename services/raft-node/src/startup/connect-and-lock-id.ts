@@ -7,14 +7,20 @@ import type { NodeOptions } from "../options";
 import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-broker";
 import { lockMemberId } from "./member-id-lock";
 
-/** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
+/**
+ * How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the
+ * transfer up.
+ */
 const TRANSFER_ELECTION_TIMEOUTS = 1;
 
 export interface ConnectDependencies {
   readonly logger: Logger;
   /** Carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
-  /** Called when the broker forbids something that the node needs: the process must exit. It may be called again before that. */
+  /**
+   * Called when the broker forbids something that the node needs: the process must exit. It may be called
+   * again before that.
+   */
   readonly denied: (error: BrokerDeniedError) => void;
   /** Returns the node's status, or `undefined` until the node runs. */
   readonly status: () => NodeStatus | undefined;
@@ -45,7 +51,8 @@ export async function connectAndLockId(
   dependencies: ConnectDependencies,
 ): Promise<Connections> {
   const { status, transferLeadership } = dependencies;
-  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have reconnected, and then transfers the leadership, so that the new leader's messages reach them.
+  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have
+  // reconnected, and then transfers the leadership, so that the new leader's messages reach them.
   const leaveGracefully = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
     await pause(options.electionTimeoutMs / 2);

@@ -38,8 +38,8 @@ export function connectToBroker(
 }
 
 /**
- * Tells the other members about corruption that kept this one from starting, so that the leader raises the alarm. Errors
- * are only logged, because this process must end even without a broker.
+ * Tells the other members about corruption that kept this one from starting, so that the leader raises the
+ * alarm. Errors are only logged, because this process must end even without a broker.
  */
 export async function announceCorruption(
   options: NodeOptions,

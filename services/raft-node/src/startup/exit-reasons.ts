@@ -14,7 +14,10 @@ import { ThreadStartError } from "../threads/thread-ref";
 /** Errors of the file system that last until an operator corrects the path or its permissions. */
 const UNUSABLE_PATH_CODES = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
-/** Matches errors that mean a shortage of descriptors, memory or threads. RocksDB and the loader of its library say so only in their messages. */
+/**
+ * Matches errors that mean a shortage of descriptors, memory or threads. RocksDB and the loader of its
+ * library say so only in their messages.
+ */
 const RESOURCE_SHORTAGE =
   /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
 
@@ -53,8 +56,8 @@ function hasCode(error: Error, code: string): boolean {
 }
 
 /**
- * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive as copies
- * without their class.
+ * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive
+ * as copies without their class.
  */
 export function describeFatalError(
   context: string,

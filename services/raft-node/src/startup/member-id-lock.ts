@@ -21,7 +21,9 @@ export class MemberAlreadyRunningError extends Error {
 }
 
 /**
- * Locks a member id, so that only one process uses it. It asks whether another process answers for the id, and answers for it from then on. The lock of the data directory protects only one host. This lock protects the whole cluster, as far as the brokers are connected.
+ * Locks a member id, so that only one process uses it. It asks whether another process answers for the id,
+ * and answers for it from then on. The lock of the data directory protects only one host. This lock protects
+ * the whole cluster, as far as the brokers are connected.
  *
  * @throws {MemberAlreadyRunningError} another process answered.
  */

@@ -35,7 +35,10 @@ export interface OpenDataDependencies {
   readonly report: (report: LogWriterReport | ApplierReport) => void;
   /** Called when a thread has died that the node can't do without: the process must exit. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
-  /** Called once the log was read. From then on `announce` can notify the other members of corruption, although the node isn't up yet. */
+  /**
+   * Called once the log was read. From then on `announce` can notify the other members of corruption,
+   * although the node isn't up yet.
+   */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
   /** What the threads measure. */
   readonly meters: ThreadMeters;
@@ -133,7 +136,10 @@ function openLog(
   );
 }
 
-/** Returns the first contents of a new member's log. A member that joins has no initial members, and reads the other members from the log. */
+/**
+ * Returns the first contents of a new member's log. A member that joins has no initial members, and reads the
+ * other members from the log.
+ */
 function initialLogContents({
   cluster,
   clusterId,
@@ -158,10 +164,16 @@ function initialLogContents({
   };
 }
 
-/** How long an exit waits for the reader thread's current read. The limit is for a reader that was killed just before, and never ends its read. */
+/**
+ * How long an exit waits for the reader thread's current read. The limit is for a reader that was killed just
+ * before, and never ends its read.
+ */
 const EXIT_WAIT_MS_MAX = 60_000;
 
-/** Opens the applied state. Missing entries come from the log, or from a snapshot if the log does not go back that far. */
+/**
+ * Opens the applied state. Missing entries come from the log, or from a snapshot if the log does not go back
+ * that far.
+ */
 function openState(
   options: NodeOptions,
   start: LogStart,
@@ -169,8 +181,8 @@ function openState(
   { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
   const share = new DatabaseReadLock();
-  // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
-  // database after the applier thread has ended, because native code would crash.
+  // If the process exits without an orderly stop, its threads end one after another. The reader must not use
+  // the database after the applier thread has ended, because native code would crash.
   const closeShare = (): void => share.close(EXIT_WAIT_MS_MAX);
   process.on("exit", closeShare);
   stack.defer(() => void process.off("exit", closeShare));

@@ -3,7 +3,10 @@ import { LOG_DIRECTORY } from "@quorate/member-directory";
 import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 
-/** Repairs databases over which an earlier copy was copied, and logs the result. Opening a database repairs it too, but silently, and an operator who has copied a backup back must learn which data the member has. */
+/**
+ * Repairs databases over which an earlier copy was copied, and logs the result. Opening a database repairs it
+ * too, but silently, and an operator who has copied a backup back must learn which data the member has.
+ */
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
     const outcome = repairOverlaidCopy(path);

@@ -20,9 +20,10 @@ export interface Readiness {
 }
 
 /**
- * Checks whether a member is ready, so that another one may be stopped. Its own commit index is not enough: a member
- * that has just joined, or was away for long, has applied the few entries that it knows of. So the leader is asked for
- * its commit index. Without a response the member is not ready, because it can't be following that leader.
+ * Checks whether a member is ready, so that another one may be stopped. Its own commit index is not enough: a
+ * member that has just joined, or was away for long, has applied the few entries that it knows of. So the
+ * leader is asked for its commit index. Without a response the member is not ready, because it can't be
+ * following that leader.
  */
 export function nodeReadiness(
   options: ReadinessOptions,
@@ -38,8 +39,8 @@ export function nodeReadiness(
 ): Readiness {
   const { memberId, lagEntriesMax, responseTimeoutMs } = options;
   const { status, isServing, transport, subjects } = dependencies;
-  // The commit index at the first check. The member must reach it once, because the limit for the lag is not enough: a
-  // small cluster may have fewer entries, and a new member without data would look ready.
+  // The commit index at the first check. The member must reach it once, because the limit for the lag is not
+  // enough: a small cluster may have fewer entries, and a new member without data would look ready.
   let target: number | undefined;
   let hasCaughtUp = false;
   const checkLag = (committed: number): string | undefined => {

@@ -14,8 +14,8 @@ import type { NodeOptions } from "../options";
 const BROKER_TIMEOUT_MS = 2000;
 
 /**
- * Returns warnings for the operator of a member that has just started. Never throws, because no warning may keep a
- * member from serving.
+ * Returns warnings for the operator of a member that has just started. Never throws, because no warning may
+ * keep a member from serving.
  */
 export async function collectStartAdvice(
   options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes" | "witness"> &
@@ -36,7 +36,10 @@ export async function collectStartAdvice(
   return candidates.filter((advice) => advice !== undefined);
 }
 
-/** Warns that `--auto-heal` can't work with one or two voters. A member that joins knows no voters yet, and gets no warning. */
+/**
+ * Warns that `--auto-heal` can't work with one or two voters. A member that joins knows no voters yet, and
+ * gets no warning.
+ */
 function healingAdvice(voters: number): Advice | undefined {
   if (voters === 0 || voters > 2) return undefined;
   return {

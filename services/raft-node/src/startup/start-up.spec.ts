@@ -147,7 +147,8 @@ describe("How a member may start", () => {
   it("is in repair mode, if the state is ahead of the log, whatever the anchor says", () => {
     expect(lost({ log: id(3, 50), applied: id(3, 70), anchor: { last: id(3, 60) } })).toEqual(id(3, 70));
     expect(lost({ log: id(3, 50), applied: id(3, 60), anchor: { last: id(3, 70) } })).toEqual(id(3, 70));
-    expect(lost({ log: id(3, 50), applied: id(3, 60) })).toEqual(id(3, 60)); // a directory from before there were anchors
+    // A directory from before there were anchors.
+    expect(lost({ log: id(3, 50), applied: id(3, 60) })).toEqual(id(3, 60));
   });
 
   it("is in repair mode if the log has another entry at the end of the state, because a loss brings back overwritten entries", () => {
@@ -155,7 +156,8 @@ describe("How a member may start", () => {
     const setBack = { log: id(3, 70), termRuns: [id(3, 50)], logTerm: 5, anchor: { last: inLog }, inLog };
     expect(lost({ ...setBack, applied: id(3, 60) })).toBeUndefined();
     expect(lost({ ...setBack, applied: id(4, 60) })).toEqual(id(4, 60));
-    // The lost end of the log had a later term than the entries that are back. A leader of an even later term wrote it.
+    // The lost end of the log had a later term than the entries that are back. A leader of an even later term
+    // wrote it.
     expect(lost({ ...setBack, applied: id(2, 60) })).toEqual(id(4, 0));
     expect(lost({ ...setBack, applied: id(2, 80) })).toEqual(id(4, 0));
   });
@@ -164,7 +166,8 @@ describe("How a member may start", () => {
     expect(() => decide({ anchored: true })).toThrow(/"anchor" is missing/);
     expect(() => decide({ anchored: true, corruptSlots: 2 })).toThrow(/corrupt in both/);
     expect(decide({ anchored: false }).repairTarget).toBeUndefined();
-    expect(decide({ anchored: false, corruptSlots: 1 }).repairTarget).toBeUndefined(); // the first write of the anchor was cut off
+    // The first write of the anchor was cut off.
+    expect(decide({ anchored: false, corruptSlots: 1 }).repairTarget).toBeUndefined();
   });
 
   it("is refused with the anchor of another member", () => {

@@ -29,7 +29,10 @@ export interface StoredState {
 }
 
 export interface StartDecision {
-  /** Higher than any number that other members have seen of this one, even if its log has lost the newest writes. */
+  /**
+   * Higher than any number that other members have seen of this one, even if its log has lost the newest
+   * writes.
+   */
   readonly incarnation: number;
   /** The newest known term and vote. */
   readonly hardState: HardState;
@@ -38,15 +41,16 @@ export interface StartDecision {
 }
 
 /**
- * Compares a log with its anchor and its applied state. Decides how the member may start: normally, in repair mode, or
- * not at all.
+ * Compares a log with its anchor and its applied state. Decides how the member may start: normally, in repair
+ * mode, or not at all.
  *
- * Log entries are compared by term first, because a newer leader may have replaced the end of the log by fewer entries.
+ * Log entries are compared by term first, because a newer leader may have replaced the end of the log by
+ * fewer entries.
  *
  * @param dataDir The data directory, for error texts.
  * @throws {StorageIdentityError} The anchor belongs to another member.
- * @throws {StorageCorruptionError} The data can't be trusted, or no other member has the lost entries. The text tells
- *   the operator what to do.
+ * @throws {StorageCorruptionError} The data can't be trusted, or no other member has the lost entries. The
+ *   text tells the operator what to do.
  */
 export function decideStart(dataDir: string, stored: StoredState): StartDecision {
   const { start, anchor, position, membership } = stored;
@@ -79,7 +83,8 @@ function findLostEntry(
   const knownEntries: NonNullable<InitialAnchor["repairTarget"]>[] = [];
   if (record !== undefined) {
     knownEntries.push({ at: record.last, chain: record.chain });
-    // The write that stored this term is lost, and so is everything after it. That can only be entries of this term.
+    // The write that stored this term is lost, and so is everything after it. That can only be entries of
+    // this term.
     if (record.term > start.hardState.term)
       knownEntries.push({ at: { term: record.term, index: 0 as LogIndex }, chain: undefined });
   }
@@ -103,10 +108,10 @@ function lacks(start: LogStart, { term, index }: EntryId): boolean {
 }
 
 /**
- * Returns the entry that the log must reach to hold `applied` again. Usually this is `applied` itself. But if the lost
- * write had replaced the end of the log, the old entries are back, and may look newer than `applied`. The leader that
- * replaced them had a later term than all of them, and committed `applied` with an entry of that term. So the log must
- * reach a later term.
+ * Returns the entry that the log must reach to hold `applied` again. Usually this is `applied` itself. But if
+ * the lost write had replaced the end of the log, the old entries are back, and may look newer than
+ * `applied`. The leader that replaced them had a later term than all of them, and committed `applied` with an
+ * entry of that term. So the log must reach a later term.
  */
 function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
   return isAtLeastAsUpToDate(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
@@ -134,9 +139,9 @@ function expectSameMember(dataDir: string, { identity }: LogStart, record: Ancho
 }
 
 /**
- * Checks that log and anchor tell the same history. A log that is only too short can be repaired. So can a log that has
- * lost the replacement of its last entries: it then ends in an older term than the anchor's entry. Any other difference
- * can't be repaired.
+ * Checks that log and anchor tell the same history. A log that is only too short can be repaired. So can a
+ * log that has lost the replacement of its last entries: it then ends in an older term than the anchor's
+ * entry. Any other difference can't be repaired.
  */
 function expectSameHistory(
   dataDir: string,

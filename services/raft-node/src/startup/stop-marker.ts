@@ -12,7 +12,10 @@ const STOP_FILE = "stopped.json";
 /** `at`: milliseconds since the boot, by a clock that never goes back. */
 const STOP_JSON = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
 
-/** Records that this member gets no messages from a leader from now on. Errors are ignored: without the marker, the member only starts a little later. */
+/**
+ * Records that this member gets no messages from a leader from now on. Errors are ignored: without the
+ * marker, the member only starts a little later.
+ */
 export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
@@ -23,7 +26,10 @@ export async function writeStopMarker(directory: string): Promise<void> {
   }
 }
 
-/** Returns for how many milliseconds this member has certainly had no contact with a leader, and removes the stop marker. 0: it may have had contact just before it exited. */
+/**
+ * Returns for how many milliseconds this member has certainly had no contact with a leader, and removes the
+ * stop marker. 0: it may have had contact just before it exited.
+ */
 export function takeDowntimeMs(directory: string): number {
   const path = join(directory, STOP_FILE);
   const marker = tryReadJsonFile(path, STOP_JSON);

@@ -25,7 +25,10 @@ const APPLIED = 2;
 const RESPONSES = 3;
 const READ_RESPONSE = 4;
 const FEED = 5;
-/** Larger responses and events move to the other thread with their buffers, which costs less than copying them. */
+/**
+ * Larger responses and events move to the other thread with their buffers, which costs less than copying
+ * them.
+ */
 const COPIED_BYTES_MAX = 16 * 1024;
 const EMPTY: readonly never[] = [];
 
@@ -132,7 +135,10 @@ function readApply(record: RecordReader): ApplyMessage {
   return { kind: "apply", raftTerm, entries: readEntries(record), awaited: responded };
 }
 
-/** Writes an "applied" report as a record. Returns false, so that it is cloned instead, if it has leases, alarms, members or quotas that are being counted. */
+/**
+ * Writes an "applied" report as a record. Returns false, so that it is cloned instead, if it has leases,
+ * alarms, members or quotas that are being counted.
+ */
 function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
@@ -236,7 +242,10 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
   return true;
 }
 
-/** The memory for feed batches. Nothing else is stored here, so that the events in a fan-out's window keep no responses in memory. */
+/**
+ * The memory for feed batches. Nothing else is stored here, so that the events in a fan-out's window keep no
+ * responses in memory.
+ */
 const eventMemory = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {
@@ -255,7 +264,10 @@ function readFeed(record: RecordReader): ApplierReport {
   return { kind: "feed", span, batch, withoutPrevious, ...(traces !== undefined && { traces }) };
 }
 
-/** Prepares a report for `postMessage`. Responses are transferred to the other thread. They get buffers of their own, because a view into a larger buffer would copy all of it. */
+/**
+ * Prepares a report for `postMessage`. Responses are transferred to the other thread. They get buffers of
+ * their own, because a view into a larger buffer would copy all of it.
+ */
 function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
     case "answers": {

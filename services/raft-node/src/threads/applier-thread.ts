@@ -19,7 +19,10 @@ import type { ChunkOptions } from "../snapshots/open-snapshot-views";
 export interface ApplierThreadData {
   /** The member's data directory. */
   readonly directory: string;
-  /** The index before the beginning of the log. It decides whether a snapshot that was being installed is the state. */
+  /**
+   * The index before the beginning of the log. It decides whether a snapshot that was being installed is the
+   * state.
+   */
   readonly compacted: LogIndex;
   /** The last index of the log. */
   readonly logEnd: LogIndex;

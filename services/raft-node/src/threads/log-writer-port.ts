@@ -14,7 +14,9 @@ export interface OpenedLog {
   readonly corruptWal: readonly WalCorruption[];
 }
 
-/** The codec for messages to the log writer. Writes are records, except the rare one that restarts the log. */
+/**
+ * The codec for messages to the log writer. Writes are records, except the rare one that restarts the log.
+ */
 const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
   isBorrowed: true, // a turn of the log writer ends with the sync
   write(message, record) {

@@ -39,7 +39,8 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
   const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   const storage = await (create === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expected).catch((error: unknown) => {
-        // The anchor shows that a member ran here. A young log has all its rows in one file, and is empty without that.
+        // The anchor shows that a member ran here. A young log has all its rows in one file, and is empty
+        // without that.
         if (error instanceof EmptyLogError && anchor.recordAtOpen !== undefined)
           throw new StorageCorruptionError(error.message);
         throw error;

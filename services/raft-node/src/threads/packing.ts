@@ -3,7 +3,10 @@ import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import type { RecordReader, RecordWriter } from "./records";
 
 const ENTRY_TYPES: readonly EntryType[] = ["command", "empty", "configuration"];
-/** The numbers that each entry takes in a record: its term, type, chain hash and length, and the padding after its data. */
+/**
+ * The numbers that each entry takes in a record: its term, type, chain hash and length, and the padding after
+ * its data.
+ */
 const ENTRY_NUMBERS = 5;
 
 /** @param entries Consecutive entries. */
@@ -37,7 +40,10 @@ export function readEntries(record: RecordReader): Entry[] {
   return entries;
 }
 
-/** Leases as flat arrays that move between threads. Otherwise hundreds of thousands of objects would be copied one by one. */
+/**
+ * Leases as flat arrays that move between threads. Otherwise hundreds of thousands of objects would be copied
+ * one by one.
+ */
 export interface PackedLeases {
   readonly ids: BigInt64Array<ArrayBuffer>;
   /** TTL, sequence and checkpointed remaining TTL of each lease. */

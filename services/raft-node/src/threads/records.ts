@@ -14,8 +14,8 @@ export class RecordMemory {
 }
 
 /**
- * Writes a message as numbers and bytes. A record begins in shared memory, and moves to a buffer of its own if it
- * doesn't fit there.
+ * Writes a message as numbers and bytes. A record begins in shared memory, and moves to a buffer of its own
+ * if it doesn't fit there.
  */
 export class RecordWriter {
   #memory: RecordMemory;
@@ -37,7 +37,11 @@ export class RecordWriter {
     this.#position = position;
   }
 
-  /** Ends the record. @returns Its own buffer, if it has moved there. */
+  /**
+   * Ends the record.
+   *
+   * @returns Its own buffer, if it has moved there.
+   */
   finish(): ArrayBuffer | undefined {
     const { buffer } = this.#memory;
     this.#memory = this.shared;
@@ -94,7 +98,10 @@ export class RecordReader {
     this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
   }
 
-  /** Reads a number. An integer is returned as a 32-bit integer, because V8 stores a small integer in an object without an allocation only if it knows that it is one. */
+  /**
+   * Reads a number. An integer is returned as a 32-bit integer, because V8 stores a small integer in an
+   * object without an allocation only if it knows that it is one.
+   */
   number(): number {
     const value = this.memory.numbers[this.position++];
     invariant(value !== undefined, "a record is read as it was written");
@@ -112,7 +119,8 @@ export class RecordReader {
   }
 
   /**
-   * Returns bytes that never change. Those in shared memory are copied, because the next record overwrites them.
+   * Returns bytes that never change. Those in shared memory are copied, because the next record overwrites
+   * them.
    *
    * @param arena Takes the copy, if a cache will keep it.
    */

@@ -24,20 +24,26 @@ import { computeStateMemory } from "../disk/open-applied-state";
 
 /** Chunks of a snapshot in flight. Sender and receiver each need memory for this many chunks. */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
-/** Bytes of rows in a chunk. The encoded chunk stays below 512 KiB, because the transport splits larger messages. */
+/**
+ * Bytes of rows in a chunk. The encoded chunk stays below 512 KiB, because the transport splits larger
+ * messages.
+ */
 const SNAPSHOT_CHUNK_BYTES = 448 * 1024;
-/** The applied state is synced at least this often. Each sync blocks the applier for as long as the disk takes. */
+/**
+ * The applied state is synced at least this often. Each sync blocks the applier for as long as the disk
+ * takes.
+ */
 const SYNC_ENTRIES_MAX = 1000;
 const SYNC_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * How far the anchor may lag behind the log. A log that has lost only these entries looks complete, unless the applied
- * state has them.
+ * How far the anchor may lag behind the log. A log that has lost only these entries looks complete, unless
+ * the applied state has them.
  */
 const ANCHOR_LAG = { lagMsMax: 100, lagEntriesMax: 1000 };
 /**
- * Limit for the ranges that the applier reads in one turn. This takes some milliseconds. A RangeStream sends the result
- * as one message. Even if its last value has the maximum size, the message stays below the default limit of gRPC
- * clients (4 MiB).
+ * Limit for the ranges that the applier reads in one turn. This takes some milliseconds. A RangeStream sends
+ * the result as one message. Even if its last value has the maximum size, the message stays below the default
+ * limit of gRPC clients (4 MiB).
  */
 const SLICE_LIMITS = {
   sliceBytesMax: 2 * 1024 * 1024,
@@ -49,7 +55,8 @@ const SLICE_LIMITS = {
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 /**
- * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole process may take. `startGcScheduler` keeps it small.
+ * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation
+ * gets more than the whole process may take. `startGcScheduler` keeps it small.
  *
  * @param youngFraction The thread's fraction of the budget for the young generation.
  */
@@ -162,7 +169,8 @@ export function startApplier(
         SLICE_LIMITS.largeSliceBytesMax,
         Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeResponseBytes / 24),
       ),
-      // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
+      // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are
+      // not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),
       syncBytes: Math.min(SYNC_BYTES_MAX, Math.ceil(options.logKeepBytes / 8)),
       chunkBytesMax: SNAPSHOT_CHUNK_BYTES,
@@ -193,7 +201,8 @@ export function startApplier(
 }
 
 /**
- * Starts the reader. The process goes on if it ends: then reads wait while the applier is busy with a large entry.
+ * Starts the reader. The process goes on if it ends: then reads wait while the applier is busy with a large
+ * entry.
  *
  * @param directory The directory of the compiled thread files.
  */

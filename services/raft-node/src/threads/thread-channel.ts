@@ -4,7 +4,11 @@ import { RecordMemory, RecordReader, RecordWriter } from "./records";
 
 /** Encodes and decodes the messages of a thread channel. */
 export interface ChannelCodec<Message> {
-  /** Writes a frequent message as numbers and bytes. @returns False if the message is to be cloned instead. */
+  /**
+   * Writes a frequent message as numbers and bytes.
+   *
+   * @returns False if the message is to be cloned instead.
+   */
   write(message: Message, record: RecordWriter): boolean;
   read(record: RecordReader): Message;
   /** True if the receiver needs the bytes of a record only in the turn in which it gets them. */
@@ -30,13 +34,20 @@ export interface ChannelEnd {
 /** The shared memory for waiting records. Records that don't fit go through the port. */
 const SHARED_BYTES = 64 * 1024;
 
-/** The indexes of a channel's shared counters: the numbers of messages sent and taken, and the positions of the first waiting record and of their end. */
+/**
+ * The indexes of a channel's shared counters: the numbers of messages sent and taken, and the positions of
+ * the first waiting record and of their end.
+ */
 const SENT = 0;
 const TAKEN = 1;
 const FIRST = 2;
 const END = 3;
 
-/** Opens a thread channel, which carries messages from one thread to another, in order. Small frequent messages are written to shared memory, which costs far less than cloning them. All others go through a port, and the counters tell where they belong in the order. */
+/**
+ * Opens a thread channel, which carries messages from one thread to another, in order. Small frequent
+ * messages are written to shared memory, which costs far less than cloning them. All others go through a
+ * port, and the counters tell where they belong in the order.
+ */
 export function openThreadChannel(): { readonly sending: ChannelEnd; readonly receiving: ChannelEnd } {
   const { port1, port2 } = new MessageChannel();
   const counters = new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT);
@@ -63,7 +74,8 @@ export class ChannelSender<Message> {
   /** Sends the messages, and wakes the receiver once. It gets all of them in one turn. */
   send(messages: readonly Message[]): void {
     const counters = this.#counters;
-    // A receiver that has taken everything doesn't look at the positions. So the memory can be used from its start again.
+    // A receiver that has taken everything doesn't look at the positions. So the memory can be used from its
+    // start again.
     if (Atomics.load(counters, TAKEN) === this.#sent) {
       this.#end = 0;
       counters[END] = 0;
@@ -149,7 +161,8 @@ export class ChannelReceiver<Message> {
     counters[FIRST] = record.position;
     Atomics.store(counters, TAKEN, sent);
     this.receive(messages);
-    // Free the borrowed buffers now, so that their memory is reused. The garbage collector would first let megabytes of new memory be allocated.
+    // Free the borrowed buffers now, so that their memory is reused. The garbage collector would first let
+    // megabytes of new memory be allocated.
     while (this.#borrowed.length > 0) this.#borrowed.pop()!.transfer(0);
   }
 

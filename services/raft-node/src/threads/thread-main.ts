@@ -21,8 +21,8 @@ export interface Reports<Report> extends ActorRef<Report> {
 }
 
 /**
- * Runs one actor in this worker thread until it is told to close. An error while opening is reported. A later error
- * ends the thread, and the owner then ends the process.
+ * Runs one actor in this worker thread until it is told to close. An error while opening is reported. A later
+ * error ends the thread, and the owner then ends the process.
  */
 export async function runThread<Data, Message, Report>(
   codecs: { readonly messages: ChannelCodec<Message>; readonly reports: ChannelCodec<Report> },

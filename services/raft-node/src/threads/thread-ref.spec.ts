@@ -6,7 +6,10 @@ import { buildSync } from "esbuild";
 import type { ChannelCodec } from "./thread-channel";
 import { ThreadRef } from "./thread-ref";
 
-/** A thread that reports each number, and fails at a negative one. Its metrics fail at a fraction. Odd numbers are cloned. */
+/**
+ * A thread that reports each number, and fails at a negative one. Its metrics fail at a fraction. Odd numbers
+ * are cloned.
+ */
 const ECHO = `
 import { contained } from "@quorate/service";
 import { runThread } from "./thread-main";

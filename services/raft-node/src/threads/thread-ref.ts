@@ -117,8 +117,8 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   }
 
   /**
-   * Sends the message at the end of this turn, after what the turn has written to sockets so far. The thread that wakes
-   * may take the processor from this one, and the other members would have to wait.
+   * Sends the message at the end of this turn, after what the turn has written to sockets so far. The thread
+   * that wakes may take the processor from this one, and the other members would have to wait.
    */
   tell(message: Message): void {
     if (this.#waiting.length === 0) process.nextTick(this.#send);

@@ -1,12 +1,17 @@
 import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 
-/** The indexes of a thread's liveness counters: the ticks of its timer, and its calls of the storage engine. */
+/**
+ * The indexes of a thread's liveness counters: the ticks of its timer, and its calls of the storage engine.
+ */
 const TICKS = 0;
 const CALLS = 1;
 const ROUND_MS = 1000;
 /** A member isn't ready after this many rounds without a sign of life from a thread. */
 const STALLED_ROUNDS = 5;
-/** After this many rounds the process should be restarted. One call of the engine may take seconds, such as the write of a large delete. */
+/**
+ * After this many rounds the process should be restarted. One call of the engine may take seconds, such as
+ * the write of a large delete.
+ */
 const STUCK_ROUNDS = 30;
 
 /** The liveness counters of one thread, in memory that it shares with the main thread. */
@@ -38,7 +43,11 @@ export class ThreadPulse {
 
 type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
-/** A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is one round. */
+/**
+ * A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a
+ * long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is
+ * one round.
+ */
 export class ThreadWatchdog implements Disposable {
   readonly #threads: {
     name: string;

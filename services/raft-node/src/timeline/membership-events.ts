@@ -10,9 +10,11 @@ export function memberNameOrId({ members }: Membership, id: MemberId): string {
 }
 
 /**
- * Returns what has happened between two memberships. An id of a member is never used again, so it identifies the event.
+ * Returns what has happened between two memberships. An id of a member is never used again, so it identifies
+ * the event.
  *
- * @param term That of the last applied entry. A member gets and loses its vote with each switch of sites, and each switch has its own term.
+ * @param term That of the last applied entry. A member gets and loses its vote with each switch of sites, and
+ *   each switch has its own term.
  */
 export function membershipEvents(
   before: Membership,

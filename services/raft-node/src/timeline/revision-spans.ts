@@ -5,7 +5,10 @@ const SECOND = 1000;
 const MINUTE = 60_000;
 const HOUR = 3_600_000;
 const DAY = 86_400_000;
-/** The time resolution of spans by their age: older spans are merged into coarser steps. The age counts from the newest span, so that all members merge alike. */
+/**
+ * The time resolution of spans by their age: older spans are merged into coarser steps. The age counts from
+ * the newest span, so that all members merge alike.
+ */
 const RESOLUTIONS = [
   { ageMs: 5 * MINUTE, stepMs: SECOND },
   { ageMs: HOUR, stepMs: 10 * SECOND },
@@ -16,7 +19,9 @@ const RESOLUTIONS = [
 /** The most spans that are kept, which is enough for more than two years of constant writing. */
 export const SPANS_MAX = 2500;
 
-/** Merges spans of any members, oldest first. Joining and dropping make a time less exact, but never wrong. */
+/**
+ * Merges spans of any members, oldest first. Joining and dropping make a time less exact, but never wrong.
+ */
 export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
   const sorted = spans.toSorted((a, b) => a[1] - b[1] || a[0] - b[0] || a[3] - b[3]);
   const newest = sorted.at(-1)?.[3] ?? 0;
@@ -55,8 +60,9 @@ export function findRevisionTimes(
 }
 
 /**
- * Returns what is known of the time of a copy's newest revision, by the leader's clock. It was written after `earliest`. Without `isCovered`
- * it is newer than all spans, and `latest` is only the time of an earlier revision.
+ * Returns what is known of the time of a copy's newest revision, by the leader's clock. It was written after
+ * `earliest`. Without `isCovered` it is newer than all spans, and `latest` is only the time of an earlier
+ * revision.
  */
 export function newestWrite(
   spans: readonly RevisionSpan[],

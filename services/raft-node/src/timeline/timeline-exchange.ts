@@ -20,7 +20,10 @@ interface Peer {
 }
 
 const RESPONSE_TIMEOUT_MS = 1000;
-/** The intervals at which peers are polled. Members push what is new at once, so they poll only for what got lost, or to see who answers. */
+/**
+ * The intervals at which peers are polled. Members push what is new at once, so they poll only for what got
+ * lost, or to see who answers.
+ */
 const POLL_MS = { usual: 10_000, often: 1000 };
 
 /** Gives all members the same timeline, without the log and so without a majority. */

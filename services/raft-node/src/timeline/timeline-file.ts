@@ -9,7 +9,10 @@ import type { TimelineContents } from "./timeline-store";
 
 const FILE = "timeline.json";
 export const TIMELINE_FORMAT = 1;
-/** The delays before a save. A new event is saved soon. The times of revisions and the counts of repeated events change all the time, so they wait longer. */
+/**
+ * The delays before a save. A new event is saved soon. The times of revisions and the counts of repeated
+ * events change all the time, so they wait longer.
+ */
 const SAVE_MS = { soon: 100, later: 3000 };
 
 const TIMELINE_JSON = {
@@ -44,7 +47,10 @@ export function readTimeline(owner: TimelineOwner, revision: number): TimelineCo
   return { events, spans: clusterId === owner.clusterId ? spans : spansUpTo(spans, revision) };
 }
 
-/** Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the others. */
+/**
+ * Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the
+ * others.
+ */
 export class TimelineFile implements AsyncDisposable {
   readonly #path: string;
   #due: { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;

@@ -26,7 +26,9 @@ export class TimelineStore {
     private readonly changed: (isNew: boolean) => void,
   ) {}
 
-  /** Adds events and spans. It skips malformed ones, because they come from other processes or from a file. */
+  /**
+   * Adds events and spans. It skips malformed ones, because they come from other processes or from a file.
+   */
   add({ events, spans }: TimelineContents): void {
     if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
     if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isRecord));
@@ -48,7 +50,10 @@ export class TimelineStore {
     };
   }
 
-  /** Returns the number of a subject's last toggle. A subject that is on or off has the events `subject/1`, `subject/2` and so on, and an odd number means on. */
+  /**
+   * Returns the number of a subject's last toggle. A subject that is on or off has the events `subject/1`,
+   * `subject/2` and so on, and an odd number means on.
+   */
   lastToggle(subject: string): number {
     const prefix = `${subject}/`;
     const toggles = this.events.map(({ id }) =>

@@ -42,7 +42,11 @@ const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   corrupt: "data are corrupt",
 };
 
-/** Records the cluster events that this member observes. The leader records most events, because a follower may be late. Followers take over while there is no leader. All observers give an event the same id, so it appears once. */
+/**
+ * Records the cluster events that this member observes. The leader records most events, because a follower
+ * may be late. Followers take over while there is no leader. All observers give an event the same id, so it
+ * appears once.
+ */
 export class Timeline {
   readonly #exchange: TimelineExchange;
   #applied: AppliedStatus;
@@ -56,7 +60,10 @@ export class Timeline {
         isRecorded?: true;
       }
     | undefined;
-  /** Set while this member leads: the index of the last entry of earlier terms, and the last revision and time that it has observed since it applied that entry. */
+  /**
+   * Set while this member leads: the index of the last entry of earlier terms, and the last revision and time
+   * that it has observed since it applied that entry.
+   */
   #leading:
     { readonly after: number; seen?: { readonly revision: number; readonly time: number } } | undefined;
   /** False while a follower replays the log, whose old entries must not be recorded as new events. */
@@ -145,7 +152,10 @@ export class Timeline {
     return JSON.stringify(this.dependencies.store.respond(query));
   }
 
-  /** Called after each applied batch. It is on the path of every write, so usually it only compares a few numbers. */
+  /**
+   * Called after each applied batch. It is on the path of every write, so usually it only compares a few
+   * numbers.
+   */
   applied({ position, condition }: AppliedStatus): void {
     const before = this.#applied;
     this.#applied = { position, condition };
@@ -216,7 +226,10 @@ export class Timeline {
     this.#recordRevision();
   }
 
-  /** How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each new leader. */
+  /**
+   * How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each
+   * new leader.
+   */
   get unresponsiveMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
     const unresponsive = [...this.#presence].filter(([, { isResponsive: responses }]) => !responses);
@@ -299,7 +312,8 @@ export class Timeline {
       this.#presence.set(member, { isResponsive, since: now });
     const presence = this.#presence.get(member)!;
     const isLeader = this.#leading !== undefined;
-    // Only the leader records its view again after another member has contradicted it. Otherwise two members that see different things would correct each other for ever.
+    // Only the leader records its view again after another member has contradicted it. Otherwise two members
+    // that see different things would correct each other for ever.
     if ((presence.isRecorded && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
     const name = this.#name(member);
     const memberId = hexId(member);
@@ -317,7 +331,10 @@ export class Timeline {
     presence.isRecorded = true;
   }
 
-  /** Whether a member has started, so that one that was just added isn't reported as down. It publishes its name and addresses when it starts, but healing gives it both before. */
+  /**
+   * Whether a member has started, so that one that was just added isn't reported as down. It publishes its
+   * name and addresses when it starts, but healing gives it both before.
+   */
   #hasStarted(member: MemberId): boolean {
     const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
     const find = (prefix: string): EventRecord | undefined =>
@@ -382,7 +399,10 @@ export class Timeline {
   }
 }
 
-/** Whether a peer answers the leader. `undefined` if it hasn't answered yet, because a new leader counts all members as active at first. */
+/**
+ * Whether a peer answers the leader. `undefined` if it hasn't answered yet, because a new leader counts all
+ * members as active at first.
+ */
 function isPeerResponsive({ active, match, state }: RaftStatus["peers"][number]): boolean | undefined {
   return active && match === 0 && state !== "snapshot" ? undefined : active;
 }

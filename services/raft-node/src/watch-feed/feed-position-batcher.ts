@@ -7,7 +7,11 @@ export interface FeedPositionBatcherOptions {
   readonly delayMs: number;
 }
 
-/** Batches the feed for fan-outs without watchers. That feed only tells them the position of the store, which is not urgent. So several spans are published as one. Call `flush` before publishing anything that must come after them. */
+/**
+ * Batches the feed for fan-outs without watchers. That feed only tells them the position of the store, which
+ * is not urgent. So several spans are published as one. Call `flush` before publishing anything that must
+ * come after them.
+ */
 export class FeedPositionBatcher {
   #span: FeedSpan | undefined;
   #traces: Map<number, string> | undefined;

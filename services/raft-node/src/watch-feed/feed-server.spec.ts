@@ -48,7 +48,11 @@ function start() {
     },
   );
   server.open();
-  /** A fan-out that has asked for the feed. @returns What it gets: the last revision, and whether without events. */
+  /**
+   * A fan-out that has asked for the feed.
+   *
+   * @returns What it gets: the last revision, and whether without events.
+   */
   const fanout = (name: string) => {
     const transport = network.connect(name);
     const heard: [revision: number, bare: boolean][] = [];

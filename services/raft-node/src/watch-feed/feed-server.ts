@@ -32,20 +32,28 @@ import { FeedSubscribers } from "./feed-subscribers";
 import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
-/** How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second at the latest. */
+/**
+ * How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second
+ * at the latest.
+ */
 const INTEREST_TTL_MS = 4000;
 /**
- * How long a batch without events may wait for the next one, in milliseconds. A fan-out that gets its first watcher
- * sends a request, which ends the wait.
+ * How long a batch without events may wait for the next one, in milliseconds. A fan-out that gets its first
+ * watcher sends a request, which ends the wait.
  */
 const POSITION_DELAY_MS = 50;
 /** Reads of history that may wait at once. Further ones get no response, and fan-outs send them again. */
 const HISTORY_READS_MAX = 64;
-/** How long the publisher of event subjects may be unresponsive before another fan-out is elected. Publishers ask again every second. */
+/**
+ * How long the publisher of event subjects may be unresponsive before another fan-out is elected. Publishers
+ * ask again every second.
+ */
 const PUBLISHER_TTL_MS = 3000;
 /** Every candidate sends a request within this many milliseconds: they ask every second. */
 const PUBLISHER_REQUEST_MS = 1500;
-/** A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s. */
+/**
+ * A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s.
+ */
 const HISTORY_TIMEOUT_MS = 10_000;
 
 export interface FeedServerOptions {
@@ -76,11 +84,12 @@ interface PendingHistory {
 }
 
 /**
- * Serves watch fan-outs. They get the feed of applied events while one of them asks for it, and the history. On the
- * leader it also elects the fan-out that publishes event subjects.
+ * Serves watch fan-outs. They get the feed of applied events while one of them asks for it, and the history.
+ * On the leader it also elects the fan-out that publishes event subjects.
  *
- * Each request for the feed is answered with the current position. The position is never ahead of the published feed,
- * because the applier reports the events of a batch before the new position, and delayed batches are published first.
+ * Each request for the feed is answered with the current position. The position is never ahead of the
+ * published feed, because the applier reports the events of a batch before the new position, and delayed
+ * batches are published first.
  */
 export class FeedServer {
   #subscriptions: Subscription[] = [];
@@ -147,7 +156,8 @@ export class FeedServer {
     const { withEvents, withoutEvents } = this.#subscribers.subjects(now);
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
-      // The applier may have encoded this batch before it knew what the fan-outs want. Watchers then read the events from history.
+      // The applier may have encoded this batch before it knew what the fan-outs want. Watchers then read the
+      // events from history.
       const isEnough =
         batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
       this.#publish(subject, isEnough ? batch : encodeBareBatch(span, traces), headers);
@@ -181,7 +191,8 @@ export class FeedServer {
     if (presence !== undefined)
       return this.dependencies.storeStatusReport?.({ ...presence, kind: "presence" });
     if (note !== undefined) this.dependencies.storeStatusReport?.({ ...note, kind: "fanout" });
-    this.#positionBatcher.flush(); // before this fan-out may get events, which come after the delayed positions
+    // Before this fan-out may get events, which come after the delayed positions.
+    this.#positionBatcher.flush();
     const atOwnSubject = this.#subscribers.renew(ownSubject, events, now, until, !withoutPrev);
     this.#setMode();
     if (reply === undefined) return;

@@ -27,7 +27,10 @@ type AppliedEvents = Pick<
 >;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
 
-/** Limit for the events of one feed batch, including previous values. Any single put fits, and encoding takes some milliseconds. Fan-outs read larger batches as history, in parts. */
+/**
+ * Limit for the events of one feed batch, including previous values. Any single put fits, and encoding takes
+ * some milliseconds. Fan-outs read larger batches as history, in parts.
+ */
 export const FEED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Encodes events for watch fan-outs, in the applier: a feed batch for each applied batch, and history. */
@@ -76,7 +79,10 @@ export class FeedSource {
     return [{ kind: "feed", span, batch, withoutPrevious, traces }];
   }
 
-  /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
+  /**
+   * Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read
+   * them as history.
+   */
   #encodeWithEvents(
     span: FeedSpan,
     applied: AppliedEvents,
@@ -121,7 +127,11 @@ export class FeedSource {
     this.#historyRequests.push(message);
   }
 
-  /** Answers the oldest request. @returns Whether there are more. */
+  /**
+   * Answers the oldest request.
+   *
+   * @returns Whether there are more.
+   */
   serveNextHistoryRequest(): boolean {
     const next = this.#historyRequests.shift();
     if (next === undefined) return false;
@@ -140,13 +150,17 @@ export class FeedSource {
       const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
       reports.tell({ kind: "history-answer", id: next.id, bytes });
     } catch (error) {
-      reportResponseFailure(reports, "a part of history", error); // the fan-out gets no response, and asks again
+      // The fan-out gets no response, and asks again.
+      reportResponseFailure(reports, "a part of history", error);
     }
     return this.#historyRequests.size > 0;
   }
 }
 
-/** The users and roles for fan-outs, which check tokens but no passwords. Encoded once for each state, because fan-outs ask every second. */
+/**
+ * The users and roles for fan-outs, which check tokens but no passwords. Encoded once for each state, because
+ * fan-outs ask every second.
+ */
 export class EncodedUsers {
   #state: AuthState | undefined;
   #bytes: Uint8Array = EMPTY_BYTES;

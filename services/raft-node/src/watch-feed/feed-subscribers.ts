@@ -2,7 +2,10 @@ import type { Instant } from "@quorate/base";
 import { isAllowedReplySubject } from "@quorate/wire";
 import type { FeedMode } from "../messages/applier-messages";
 
-/** The most fan-outs that get the feed on a subject of their own. Further ones share one subject, and the broker makes the copies. */
+/**
+ * The most fan-outs that get the feed on a subject of their own. Further ones share one subject, and the
+ * broker makes the copies.
+ */
 const OWN_SUBJECTS_MAX = 8;
 
 /** What the fan-outs on one subject have asked for, and until when. */
@@ -28,8 +31,8 @@ export interface FeedSubjects {
 }
 
 /**
- * Where the feed of a member goes. A fan-out gets it at a subject of its own, which may take a direct connection, or at the
- * subject that all fan-outs share. Fan-outs without watchers get no events.
+ * Where the feed of a member goes. A fan-out gets it at a subject of its own, which may take a direct
+ * connection, or at the subject that all fan-outs share. Fan-outs without watchers get no events.
  */
 export class FeedSubscribers {
   readonly #interests = new Map<string, Interest>();

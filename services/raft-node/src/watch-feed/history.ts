@@ -21,18 +21,25 @@ const PART_BYTES_MAX = 1024 * 1024;
 /** Memory that an event takes in addition to its key and values. */
 const EVENT_BYTES = 100;
 
-/** The time budget of one read or feed batch, by the cost estimates below. In practice it keeps the applier busy for about 20 ms. `history.bench.ts` measures these costs. */
+/**
+ * The time budget of one read or feed batch, by the cost estimates below. In practice it keeps the applier
+ * busy for about 20 ms. `history.bench.ts` measures these costs.
+ */
 const MICROSECONDS_MAX = 12_000;
 const EVENT_MICROSECONDS = 1;
 const LOOKUP_MICROSECONDS = 4;
-/** The bytes of an event that is read but not sent take time too. Those of other events have a limit of their own. */
+/**
+ * The bytes of an event that is read but not sent take time too. Those of other events have a limit of their
+ * own.
+ */
 const SKIPPED_BYTES_PER_MICROSECOND = 512;
 /** More events never fit into one message, whatever their size. */
 export const FEED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
 
 /**
- * Returns the events of the requested ranges from a given position on, as an encoded HistoryResponse. It holds whole revisions, or a part of
- * a revision that is larger than the limit. It may have no events although more follow, because the time for reading is limited too.
+ * Returns the events of the requested ranges from a given position on, as an encoded HistoryResponse. It
+ * holds whole revisions, or a part of a revision that is larger than the limit. It may have no events
+ * although more follow, because the time for reading is limited too.
  *
  * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
  */
@@ -63,7 +70,8 @@ export function encodeHistory(
     if (main > last) break;
     if (isWanted) meter.add(event);
     else meter.skip(event);
-    // A response must make progress. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
+    // A response must make progress. So it ends before a revision only if that isn't the first, and within
+    // one only after a known sub revision.
     const mayEnd = main > from.main || sub > from.sub;
     if (!isFirst && mayEnd && meter.exceeds(bytesMax)) {
       next = main > from.main ? { main, sub: 0 } : { main, sub };
@@ -80,7 +88,8 @@ export function encodeHistory(
 }
 
 /**
- * Whether these events, with the versions that they superseded, fit into one message without delaying the applier.
+ * Whether these events, with the versions that they superseded, fit into one message without delaying the
+ * applier.
  *
  * @param compactRevision `undefined`: they are sent without these versions.
  */

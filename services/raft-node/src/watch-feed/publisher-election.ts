@@ -5,10 +5,10 @@ import type { PublisherElectionResponse, PublisherElectionRequest } from "@quora
 type SourceId = PublisherElectionRequest["source"];
 
 /**
- * Elects the fan-out that publishes event subjects: the first one that asks, for as long as it keeps asking. Only the
- * leader's election counts, so one fan-out publishes at a time, except while two nodes believe that they lead. A new
- * leader keeps the current publisher. It elects another one only after the current publisher has had time to ask;
- * otherwise both would publish.
+ * Elects the fan-out that publishes event subjects: the first one that asks, for as long as it keeps asking.
+ * Only the leader's election counts, so one fan-out publishes at a time, except while two nodes believe that
+ * they lead. A new leader keeps the current publisher. It elects another one only after the current publisher
+ * has had time to ask; otherwise both would publish.
  *
  * The published revision outlives a publisher and a leader, and the next publisher goes on after it.
  */

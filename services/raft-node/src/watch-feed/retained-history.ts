@@ -2,7 +2,10 @@ import { Deque, type Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 
-/** History is kept this many milliseconds after its batch, or after the last read of it. A fan-out begins to read at once. */
+/**
+ * History is kept this many milliseconds after its batch, or after the last read of it. A fan-out begins to
+ * read at once.
+ */
 export const RETAIN_IDLE_MS = 2000;
 /** A slow watcher can delay the physical compaction by this many milliseconds at most. */
 export const RETAIN_MS_MAX = 30_000;
@@ -23,14 +26,18 @@ interface RetainedCompaction {
 }
 
 /**
- * Keeps history for watchers that were up to date, so that a compaction doesn't cancel them. Only the physical compaction waits: other
- * readers see no difference. There are two reasons:
+ * Keeps history for watchers that were up to date, so that a compaction doesn't cancel them. Only the
+ * physical compaction waits: other readers see no difference. There are two reasons:
  *
  * - A batch was too large for the feed, so its watchers read it as history.
- * - The fan-out of this process has not passed a compaction yet. It follows the leader's feed, and may have missed a part of it.
+ * - The fan-out of this process has not passed a compaction yet. It follows the leader's feed, and may have
+ *   missed a part of it.
  */
 export class RetainedHistory {
-  /** The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers, or there is none. */
+  /**
+   * The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers,
+   * or there is none.
+   */
   neededFrom: Revision | undefined;
   /** The retained batches and compactions, both oldest first. */
   readonly #batches = new Deque<RetainedBatch>();
@@ -38,7 +45,9 @@ export class RetainedHistory {
 
   constructor(private readonly clock: Clock) {}
 
-  /** The revision up to which the physical compaction may delete rows. `undefined` if no history is retained. */
+  /**
+   * The revision up to which the physical compaction may delete rows. `undefined` if no history is retained.
+   */
   get compactRevision(): Revision | undefined {
     return minRevision(this.#oldestBatch()?.before.compactRevision, this.#oldestCompaction()?.before);
   }
@@ -75,7 +84,10 @@ export class RetainedHistory {
     this.#compactions.drain();
   }
 
-  /** Marks the batch that a reader has reached as in use. Batches that it has passed may expire. Those ahead of it stay as long as its own, because they are dropped in order. */
+  /**
+   * Marks the batch that a reader has reached as in use. Batches that it has passed may expire. Those ahead
+   * of it stay as long as its own, because they are dropped in order.
+   */
   #recordRead(revision: Revision): void {
     let reached: RetainedBatch | undefined;
     for (const batch of this.#batches) {
@@ -85,7 +97,10 @@ export class RetainedHistory {
     if (reached !== undefined) reached.readAt = this.clock.now();
   }
 
-  /** Returns the oldest retained compaction, after dropping those that the fan-out has passed or that have expired. */
+  /**
+   * Returns the oldest retained compaction, after dropping those that the fan-out has passed or that have
+   * expired.
+   */
   #oldestCompaction(): RetainedCompaction | undefined {
     const { neededFrom = Infinity } = this;
     for (

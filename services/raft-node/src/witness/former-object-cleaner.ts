@@ -2,11 +2,17 @@ import { backOffMs, messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 import type { WitnessStores } from "@quorate/witness";
 
-/** How often a deletion is attempted, which takes about ten minutes. A store that the witness has left may be gone for good. */
+/**
+ * How often a deletion is attempted, which takes about ten minutes. A store that the witness has left may be
+ * gone for good.
+ */
 const ATTEMPTS_MAX = 10;
 const BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 
-/** Deletes the witness objects that the voters no longer use. An old image of a disk could otherwise claim one, and lead with its old data. */
+/**
+ * Deletes the witness objects that the voters no longer use. An old image of a disk could otherwise claim
+ * one, and lead with its old data.
+ */
 export class FormerObjectCleaner {
   readonly #attempts = new Map<string, { failures: number; nextAt: number }>();
 

@@ -48,17 +48,31 @@ export interface NodeWitnessDependencies {
   readonly membership: Membership;
 }
 
-/** How many election timeouts a stop waits at most: once for a renewal before its leadership transfer, and once for a claim afterwards. */
+/**
+ * How many election timeouts a stop waits at most: once for a renewal before its leadership transfer, and
+ * once for a claim afterwards.
+ */
 const STOP_WAIT_ELECTION_TIMEOUTS = 3;
-/** How many election timeouts a new voter is unready at most. That is a little more than the longest wait for a renewal. */
+/**
+ * How many election timeouts a new voter is unready at most. That is a little more than the longest wait for
+ * a renewal.
+ */
 const RENEWAL_WAIT_ELECTION_TIMEOUTS = 70;
 const POLL_MS = 20;
-/** A UPS stops all machines at about the same time. So a voter waits this long before it lets the others claim: they may stop too. */
+/**
+ * A UPS stops all machines at about the same time. So a voter waits this long before it lets the others
+ * claim: they may stop too.
+ */
 const STOP_TOGETHER_MS = 500;
-/** A voter that can't use the store tells the others this often, and they believe it for three times as long. */
+/**
+ * A voter that can't use the store tells the others this often, and they believe it for three times as long.
+ */
 const FAULT_REPORT_MS = 2000;
 
-/** The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a cluster without a witness. */
+/**
+ * The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a
+ * cluster without a witness.
+ */
 export class NodeWitness {
   readonly client: WitnessClient;
   readonly changes: WitnessChanges;
@@ -102,7 +116,10 @@ export class NodeWitness {
     this.#formerObjects = new FormerObjectCleaner({ ...dependencies, stores });
   }
 
-  /** The witness's status as this voter sees it. `undefined` without a witness, and at a member without a vote. */
+  /**
+   * The witness's status as this voter sees it. `undefined` without a witness, and at a member without a
+   * vote.
+   */
   get status(): WitnessFacts | undefined {
     const { address, failure: changeFailure } = this.changes;
     const { configuration } = this.#membership;
@@ -135,7 +152,10 @@ export class NodeWitness {
     return leaderLostAfterMs(this.options.electionTimeoutMs, this.witnessKeys.length > 0);
   }
 
-  /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
+  /**
+   * Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not
+   * stop the other half then.
+   */
   get awaitsRenewal(): boolean {
     const { status } = this;
     if (!this.#isInUse || status === undefined) {
@@ -196,7 +216,10 @@ export class NodeWitness {
       this.#formerObjects.delete(witness.formerObjects);
   }
 
-  /** Reports to the other voters that this one can't use the witness's store. The cluster has no fault tolerance if any voter can't claim the witness, and each of them must report that. */
+  /**
+   * Reports to the other voters that this one can't use the witness's store. The cluster has no fault
+   * tolerance if any voter can't claim the witness, and each of them must report that.
+   */
   #reportFault(): void {
     const { incoming, incomingObject: object } = this.#membership.configuration;
     const { memberId } = this.options;
@@ -225,7 +248,10 @@ export class NodeWitness {
     this.dependencies.raft.tell({ kind: "member-stops", member: this.options.memberId });
   }
 
-  /** Runs `transferLeadership`, and before and after it lets the other voters get ready to go on without this one. */
+  /**
+   * Runs `transferLeadership`, and before and after it lets the other voters get ready to go on without this
+   * one.
+   */
   async leave(transferLeadership: () => Promise<void>): Promise<void> {
     const leads = (): boolean => this.dependencies.status().role === "leader";
     const { clock } = this.dependencies;

@@ -37,7 +37,10 @@ export function awaitNoteWrite(write: Promise<void>, clock: Clock): Promise<void
   });
 }
 
-/** Writes this voter's progress notes to the witness. A note names the last committed entry, so that a voter with older data can't claim the witness. See `notes.ts` of libs/witness. */
+/**
+ * Writes this voter's progress notes to the witness. A note names the last committed entry, so that a voter
+ * with older data can't claim the witness. See `notes.ts` of libs/witness.
+ */
 export class ProgressNotes {
   /** The last attempt for each witness key. */
   readonly #attempts = new Map<string, Attempt>();
@@ -60,7 +63,8 @@ export class ProgressNotes {
    */
   tick(former: string | undefined): void {
     const status = this.dependencies.status();
-    // Until the change is finished, the former object isn't deleted, and an old disk image would read the notes there.
+    // Until the change is finished, the former object isn't deleted, and an old disk image would read the
+    // notes there.
     const objects = Object.values(pickWitnessKeys(status.configuration)).concat(
       status.witness?.isChangeFinished === false ? (former ?? []) : [],
     );
@@ -76,7 +80,9 @@ export class ProgressNotes {
     }
   }
 
-  /** Writes the note that says that this member has stopped. Call it after Raft has stopped. Never rejects. */
+  /**
+   * Writes the note that says that this member has stopped. Call it after Raft has stopped. Never rejects.
+   */
   async writeLast(): Promise<void> {
     const { clock, status } = this.dependencies;
     if (this.#attempts.size === 0) return;

@@ -54,7 +54,9 @@ export class WitnessChanges {
   #tested: string | undefined;
   /** A voter was down during the last test. It may be unable to write, so the next renewal tests again. */
   #hasUntestedVoters = false;
-  /** A store that has failed its test in a way that rules it out. Only an operator's request tests it again. */
+  /**
+   * A store that has failed its test in a way that rules it out. Only an operator's request tests it again.
+   */
   #rejectedStore: { readonly address: string; readonly why: string } | undefined;
   #failures = 0;
   #nextAttemptAt = -Infinity;
@@ -169,12 +171,14 @@ export class WitnessChanges {
       await this.#test(address);
       this.#tested = planned;
     }
-    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so never provides fault tolerance.
+    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so
+    // never provides fault tolerance.
     const isRequestedMove = address !== this.address;
     const object = needsObject ? await this.#create(address, !isRequestedMove) : undefined;
     const change = { kind: "witness", address, ...(object && { object }) } as const;
     const outcome = storeAndVoters() === planned ? await this.#propose(change) : "refused";
-    // After an unknown outcome the object stays. A joint configuration with a missing object would need a majority to end.
+    // After an unknown outcome the object stays. A joint configuration with a missing object would need a
+    // majority to end.
     if (outcome === "refused" && object !== undefined)
       this.dependencies.stores.delete(object).catch(() => undefined);
     if (outcome !== "applied") return "busy";
@@ -223,7 +227,8 @@ export class WitnessChanges {
   /**
    * Creates a new witness object, and returns its key.
    *
-   * @param needsMajority A majority of the voters must see the object. If a network share isn't mounted at the leader, the object would otherwise be on the leader's own disk.
+   * @param needsMajority A majority of the voters must see the object. If a network share isn't mounted at
+   *   the leader, the object would otherwise be on the leader's own disk.
    */
   async #create(address: string, needsMajority: boolean): Promise<string> {
     const { stores, status } = this.dependencies;

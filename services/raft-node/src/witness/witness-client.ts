@@ -20,7 +20,9 @@ import { headStartMs } from "./witness-rules";
 export interface WitnessObservation {
   /** The object's last known state. A failed request leaves it as it was. */
   readonly object?: StoredObject | undefined;
-  /** An entry that a progress note calls committed, and that this member lacked. So it may not use the object. */
+  /**
+   * An entry that a progress note calls committed, and that this member lacked. So it may not use the object.
+   */
   readonly missed?: EntryId | undefined;
   /** Why the last request has failed. */
   readonly failure?: string | undefined;
@@ -50,7 +52,10 @@ type Outcome = Omit<WitnessObservation, "request">;
 /** The latency of the store is the median of this many reads. */
 const LATENCY_READS = 5;
 
-/** Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for status reports. */
+/**
+ * Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for
+ * status reports.
+ */
 export class WitnessClient {
   readonly #observations = new Map<string, WitnessObservation>();
   readonly #readsMs: number[] = [];
@@ -84,10 +89,14 @@ export class WitnessClient {
       if (object !== incomingObject && object !== outgoingObject) this.#observations.delete(object);
   }
 
-  /** Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs the effect `readOrClaim-witness`. */
+  /**
+   * Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs
+   * the effect `readOrClaim-witness`.
+   */
   async readOrClaim(object: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft, status, transport } = this.dependencies;
-    // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon tries again.
+    // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon
+    // tries again.
     const isNewClaim = half !== undefined && this.lastObservation(object)?.object?.kind !== "claimed";
     if (isNewClaim && transport.status !== "connected")
       return raft.tell({ kind: "witness-answered", object, state: { kind: "unknown" } });
@@ -97,8 +106,8 @@ export class WitnessClient {
     const outcome = await stores
       .useObject(object, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
       .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
-    // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So notes from before a rollback of
-    // all disks don't forbid failovers for ever.
+    // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So
+    // notes from before a rollback of all disks don't forbid failovers for ever.
     const state =
       outcome.missed === undefined ? (outcome.object ?? { kind: "unknown" }) : { kind: "missing" };
     const waitMs = headStartMs(maxOf([this.latencyMs, this.#notedLatencyMs]));
@@ -137,7 +146,8 @@ export class WitnessClient {
     const committedEntries = notes.map(({ committed }) => committed as EntryId);
     const missed = forbiddingEntry(stored, committedEntries, { id, lacks });
     if (missed !== undefined) return { object: stored, missed, failure: undefined };
-    // `quorate recover` relies on the note of a stop. So that note is withdrawn before this member can serve by a claim.
+    // `quorate recover` relies on the note of a stop. So that note is withdrawn before this member can serve
+    // by a claim.
     const ownStopNote = notes.find(({ member, isStopped }) => member === id && isStopped);
     const mayServe = stored.kind === "claimed" ? stored.half.includes(id) : half !== undefined;
     if (ownStopNote !== undefined && mayServe)

@@ -28,7 +28,10 @@ const WITNESS_RESPONSE = z.object({
 export type WitnessQuery = z.infer<typeof WITNESS_QUERY>;
 export type WitnessResponse = z.infer<typeof WITNESS_RESPONSE>;
 
-/** Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members may publish. */
+/**
+ * Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members
+ * may publish.
+ */
 export class WitnessMessages {
   #subscription: Subscription | undefined;
 

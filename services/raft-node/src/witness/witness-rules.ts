@@ -1,6 +1,7 @@
 /**
- * Decides when the voters get a new object of the witness, when a voter may stop without pausing writes, and when it writes a note. The rules are pure. None of them
- * can lose data, because Raft is safe with any new object and with none (`docs/internals/witness.md`). They only keep the cluster available.
+ * Decides when the voters get a new object of the witness, when a voter may stop without pausing writes, and
+ * when it writes a note. The rules are pure. None of them can lose data, because Raft is safe with any new
+ * object and with none (`docs/internals/witness.md`). They only keep the cluster available.
  */
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
@@ -11,7 +12,10 @@ export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peer
 
 /** The interval between an idle voter's notes, which only show that the store still takes writes. */
 const IDLE_NOTE_MS = 3 * NOTE_INTERVAL_MS;
-/** The leader's head start in the race for a claim. A claim takes three requests, one after the other. The margin is for a busy machine, and for a first attempt that fails. */
+/**
+ * The leader's head start in the race for a claim. A claim takes three requests, one after the other. The
+ * margin is for a busy machine, and for a first attempt that fails.
+ */
 const HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
@@ -23,7 +27,8 @@ export interface WitnessPlan {
 }
 
 /**
- * Returns the change after which the voters use the store at `address`, with an object that either half could claim.
+ * Returns the change after which the voters use the store at `address`, with an object that either half could
+ * claim.
  *
  * @param isHurried A claim ends now, and not only once the other half has kept up for a while.
  */
@@ -63,12 +68,18 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
   );
 }
 
-/** Returns the voters that can be asked to check a new object. They include those that are about to stop, which may be waiting for that very object. */
+/**
+ * Returns the voters that can be asked to check a new object. They include those that are about to stop,
+ * which may be waiting for that very object.
+ */
 export function responsiveVoters(status: LeaderStatus): MemberId[] {
   return votersThatAreUp({ ...status, witness: undefined });
 }
 
-/** Whether the voters that are up are a majority. A half that serves alone would stop with the removal of its witness. */
+/**
+ * Whether the voters that are up are a majority. A half that serves alone would stop with the removal of its
+ * witness.
+ */
 export function mayRemoveWitness(status: LeaderStatus): boolean {
   const up = votersThatAreUp(status);
   return includesMajority(status.configuration.incoming, (id) => up.includes(id));
@@ -95,12 +106,19 @@ export function decideStop(stopping: MemberId, status: LeaderStatus): "go" | "re
   return stopping === memberId && witness.isChangeFinished ? "go" : "wait";
 }
 
-/** Returns how long the other half leaves the object to the leader, so that the leader's side wins a partition. */
+/**
+ * Returns how long the other half leaves the object to the leader, so that the leader's side wins a
+ * partition.
+ */
 export function headStartMs(latencyMs: number): number {
   return HEAD_START.marginMs + HEAD_START.requests * latencyMs;
 }
 
-/** Returns the committed entry for this voter's next progress note, if it may write one. A voter writes only while it follows a leader: an old disk image that starts alone would otherwise replace the note that forbids its claim. */
+/**
+ * Returns the committed entry for this voter's next progress note, if it may write one. A voter writes only
+ * while it follows a leader: an old disk image that starts alone would otherwise replace the note that
+ * forbids its claim.
+ */
 export function entryForNextNote({
   memberId,
   configuration,
@@ -113,7 +131,10 @@ export function entryForNextNote({
     : undefined;
 }
 
-/** Returns the interval between progress notes. It stays short while a voter is missing, because somebody may run `quorate recover` there, and that command waits for the leader's next note. */
+/**
+ * Returns the interval between progress notes. It stays short while a voter is missing, because somebody may
+ * run `quorate recover` there, and that command waits for the leader's next note.
+ */
 export function noteIntervalMs(status: LeaderStatus, isUnchanged: boolean): number {
   const missesVoter =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;

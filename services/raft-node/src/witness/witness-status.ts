@@ -36,8 +36,8 @@ function computeState({
   observationOf: seen,
 }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
-  // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
-  // voter, so a claim of the incoming object comes first.
+  // A half that has claimed the outgoing object serves alone until the change has ended. But the change may
+  // have ended without this voter, so a claim of the incoming object comes first.
   for (const object of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
     const { object: stored, failure = changeFailure } = seen(object) ?? {};
     const half = leading?.claims.get(object) ?? (stored?.kind === "claimed" ? stored.half : undefined);

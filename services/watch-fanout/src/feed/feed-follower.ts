@@ -38,16 +38,27 @@ const SEARCH_MS = 200;
 const AVOID_MS = 3000;
 /** After this long without any feed, "feed-lost" is reported. */
 const LOST_AFTER_MS = 5000;
-/** The minimum time without a leader after which the fan-out counts as cut off. The node reports that time, but is polled only once a second. */
+/**
+ * The minimum time without a leader after which the fan-out counts as cut off. The node reports that time,
+ * but is polled only once a second.
+ */
 const CUT_OFF_MS_MIN = 3000;
-/** A node must name a leader for this long before its leaderless time is reset. One that flaps names a leader now and then. */
+/**
+ * A node must name a leader for this long before its leaderless time is reset. One that flaps names a leader
+ * now and then.
+ */
 const STABLE_LEADER_MS = 3000;
-/** The local member counts as stuck if it applies nothing while the leader is ahead in this many responses. */
+/**
+ * The local member counts as stuck if it applies nothing while the leader is ahead in this many responses.
+ */
 const STUCK_RESPONSES = 5;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
-  /** `isCutOff`: the followed nodes have known no leader for some seconds, so the cluster may have newer events. */
+  /**
+   * `isCutOff`: the followed nodes have known no leader for some seconds, so the cluster may have newer
+   * events.
+   */
   | { readonly kind: "position"; readonly position: FeedPosition; readonly isCutOff?: boolean }
   /** No node has responded for long, so events may be missing. */
   | { readonly kind: "feed-lost" };
@@ -59,21 +70,28 @@ export interface FeedFollowerDependencies {
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
   readonly statusReport?: () => FeedRequest["note"];
-  /** Returns the member of this process while the leader is at another site. It is preferred then, because from the leader each event would cross the link between the sites a second time. */
+  /**
+   * Returns the member of this process while the leader is at another site. It is preferred then, because
+   * from the leader each event would cross the link between the sites a second time.
+   */
   readonly preferredLocalMember?: (() => MemberId | undefined) | undefined;
   /** The member of this process. It answers even while the brokers reconnect to each other. */
   readonly homeMember?: MemberId | undefined;
 }
 
 /**
- * Follows the feed of one node at a time. It prefers the leader, which applies entries first. It leaves a node that is
- * gone, does not answer, or knows no leader while another one does. It returns to the leader once that answers again.
+ * Follows the feed of one node at a time. It prefers the leader, which applies entries first. It leaves a
+ * node that is gone, does not answer, or knows no leader while another one does. It returns to the leader
+ * once that answers again.
  *
- * Positions and batches of one node arrive on one connection, in the order in which they were sent. So a position after
- * the last batch means that batches were lost.
+ * Positions and batches of one node arrive on one connection, in the order in which they were sent. So a
+ * position after the last batch means that batches were lost.
  */
 export class FeedFollower {
-  /** The arena for feed batches. Nothing else is allocated here, so that the events in the window keep no other data in memory. */
+  /**
+   * The arena for feed batches. Nothing else is allocated here, so that the events in the window keep no
+   * other data in memory.
+   */
   readonly #eventMemory = new ByteArena();
   readonly #directory: NodeDirectory;
   readonly #status: Subscription;
@@ -90,7 +108,10 @@ export class FeedFollower {
   #lastRequestNumber = 0;
   /** How many responses of the followed node have named no leader, since it last had a stable one. */
   #leaderlessResponses = 0;
-  /** The time without a leader since the last stable one. It accumulates across nodes, because the next one may be no better. */
+  /**
+   * The time without a leader since the last stable one. It accumulates across nodes, because the next one
+   * may be no better.
+   */
   #leaderlessMs = 0;
   /** Since when all positions have named a leader. `undefined`: the last one named none. */
   #hasLeaderSince: number | undefined;
@@ -138,7 +159,10 @@ export class FeedFollower {
     this.#directory.requestNotices();
   }
 
-  /** Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what nobody wants. */
+  /**
+   * Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what
+   * nobody wants.
+   */
   setDemand(events: boolean, previous: boolean): void {
     const needsMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
     this.#wantsEvents = events;
@@ -159,7 +183,10 @@ export class FeedFollower {
     this.#directory.close();
   }
 
-  /** Follows the new leader, unless it has failed recently. The feed of any other node is late by at least one message, because followers learn from the leader what is committed. */
+  /**
+   * Follows the new leader, unless it has failed recently. The feed of any other node is late by at least one
+   * message, because followers learn from the leader what is committed.
+   */
   #leaderChanged(): void {
     const preferred = this.#preferred;
     if (this.#closed || preferred === undefined || preferred === this.#followed) return;
@@ -184,7 +211,10 @@ export class FeedFollower {
     this.#renew();
   }
 
-  /** Chooses the local member, the leader, the home member, or the next node round robin. Nodes that failed recently are used only if all have. */
+  /**
+   * Chooses the local member, the leader, the home member, or the next node round robin. Nodes that failed
+   * recently are used only if all have.
+   */
   #choose(): MemberId | undefined {
     const { members, leader } = this.#directory;
     // The leader's own notice may come after that of a follower which names it.
@@ -256,7 +286,10 @@ export class FeedFollower {
       this.#compareWithLeader(followed, statusReport);
   }
 
-  /** Leaves the local member if it makes no progress while the leader does, as while it fetches a snapshot. The request also takes the status report to the leader, where the metrics read it. */
+  /**
+   * Leaves the local member if it makes no progress while the leader does, as while it fetches a snapshot.
+   * The request also takes the status report to the leader, where the metrics read it.
+   */
   #compareWithLeader(localMember: MemberId, statusReport: FeedRequest["note"]): void {
     const { transport, subjects } = this.dependencies;
     const { leader } = this.#directory;
@@ -320,7 +353,10 @@ export class FeedFollower {
     }
   }
 
-  /** Switches to the local member, or back to a leader that has failed earlier. That node must respond first, or one that can't be reached would interrupt the feed again and again. */
+  /**
+   * Switches to the local member, or back to a leader that has failed earlier. That node must respond first,
+   * or one that can't be reached would interrupt the feed again and again.
+   */
   #tryPreferred(): void {
     const { transport, subjects, clock } = this.dependencies;
     const preferred = this.#preferred;
@@ -342,7 +378,10 @@ export class FeedFollower {
     );
   }
 
-  /** Subscribes to the node's shared feed. The node offers no inbox feed, because it serves many fan-outs already. */
+  /**
+   * Subscribes to the node's shared feed. The node offers no inbox feed, because it serves many fan-outs
+   * already.
+   */
   #subscribeToSharedFeed(followed: MemberId): void {
     const { transport, subjects } = this.dependencies;
     invariant(followed === this.#followed, "a fan-out hears the feed of one node at a time");

@@ -91,7 +91,11 @@ describe("HistoryReader", () => {
 describe("HistoryReader with a home member", () => {
   const home = 2n as MemberId;
 
-  /** Reads revisions 2 to 5, one in each chunk. @returns Who was asked for which revision. */
+  /**
+   * Reads revisions 2 to 5, one in each chunk.
+   *
+   * @returns Who was asked for which revision.
+   */
   function asked(homeRevision: number | "silent" | "absent", more: Partial<HistoryQuery> = {}): string[] {
     const time = new VirtualTime();
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });

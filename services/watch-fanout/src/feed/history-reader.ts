@@ -9,13 +9,22 @@ import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
 
-/** The bounds of a read's timeout. It grows while the same node fails, because a chunk may need longer on a slow link. */
+/**
+ * The bounds of a read's timeout. It grows while the same node fails, because a chunk may need longer on a
+ * slow link.
+ */
 const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
 
-/** How many empty reads the home member gets to catch up, which is about five seconds. Reads are counted, not time, because this process may have been paused. */
+/**
+ * How many empty reads the home member gets to catch up, which is about five seconds. Reads are counted, not
+ * time, because this process may have been paused.
+ */
 const EMPTY_HOME_READS_MAX = 50;
 
-/** How long the home member is avoided: for the revisions that it has lacked, and for all revisions after a failure. */
+/**
+ * How long the home member is avoided: for the revisions that it has lacked, and for all revisions after a
+ * failure.
+ */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
 type Compacted = HistoryQuery & { readonly compactRevision: Revision };
@@ -40,9 +49,11 @@ export interface HistoryReaderDependencies {
 }
 
 /**
- * Reads history one chunk at a time, while a watcher needs it. It reads from the home member as far as that has the revisions, because its responses stay in the process, and otherwise from the followed node.
+ * Reads history one chunk at a time, while a watcher needs it. It reads from the home member as far as that
+ * has the revisions, because its responses stay in the process, and otherwise from the followed node.
  *
- * Watchers that were synced begin with the followed node, which has announced their events. If that node has compacted them, the home member is tried.
+ * Watchers that were synced begin with the followed node, which has announced their events. If that node has
+ * compacted them, the home member is tried.
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
@@ -138,7 +149,10 @@ export class HistoryReader {
     return isAfter(response.next, from);
   }
 
-  /** Whether to stop waiting for the home member. It may not serve, as in repair mode, or may be cut off, and the watchers must not wait for it without end. */
+  /**
+   * Whether to stop waiting for the home member. It may not serve, as in repair mode, or may be cut off, and
+   * the watchers must not wait for it without end.
+   */
   #givesUpOnHome(isRefused: boolean, isEmpty: boolean): boolean {
     this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
     return isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX;

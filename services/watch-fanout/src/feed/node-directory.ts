@@ -8,7 +8,10 @@ export type MemberId = LeaderNotice["sender"];
 /** Knows the nodes and the current leader from the leader notices. */
 export class NodeDirectory {
   readonly #notices = new Map<MemberId, LeaderNotice>();
-  /** The nodes that have been unresponsive since their last notice. That notice is ignored, because they can't withdraw it. */
+  /**
+   * The nodes that have been unresponsive since their last notice. That notice is ignored, because they can't
+   * withdraw it.
+   */
   readonly #unresponsive = new Set<MemberId>();
   readonly #subscription: Subscription;
 
@@ -26,7 +29,10 @@ export class NodeDirectory {
     return [...this.#notices.keys()];
   }
 
-  /** The leader in the notice with the highest term. A wrong one does no harm, because it is only a preference. */
+  /**
+   * The leader in the notice with the highest term. A wrong one does no harm, because it is only a
+   * preference.
+   */
   get leader(): MemberId | undefined {
     let newest: LeaderNotice | undefined;
     for (const notice of this.#notices.values()) {

@@ -37,8 +37,9 @@ export interface RevisionReaderDependencies {
 }
 
 /**
- * Asks the leader for the revision of the store, for watches that begin now, and for the users and roles. The feed may lag behind writes
- * that are already acknowledged. One query at a time serves all watches that were requested before it.
+ * Asks the leader for the revision of the store, for watches that begin now, and for the users and roles. The
+ * feed may lag behind writes that are already acknowledged. One query at a time serves all watches that were
+ * requested before it.
  */
 export class RevisionReader {
   readonly #requests: HistoryRequests;
@@ -78,8 +79,8 @@ export class RevisionReader {
 }
 
 /**
- * A read of history after the last revision. Its response has no events. It comes from the thread that applies writes, so no
- * acknowledged write is newer than the revision in it.
+ * A read of history after the last revision. Its response has no events. It comes from the thread that
+ * applies writes, so no acknowledged write is newer than the revision in it.
  */
 const REVISION_ONLY_REQUEST: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },

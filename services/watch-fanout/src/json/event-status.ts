@@ -3,9 +3,15 @@ import { prefixEventsSubject, keyEventsSubject, hasAnyPrefix } from "@quorate/pr
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
-/** The response to a subscriber that asks about event subjects: whether they are published, and the subject of a key or of all keys under a prefix. */
+/**
+ * The response to a subscriber that asks about event subjects: whether they are published, and the subject of
+ * a key or of all keys under a prefix.
+ */
 export interface EventStatus {
-  /** Whether event subjects are published. Only fan-outs that may publish them respond. Without one, the broker responds with "no responders". */
+  /**
+   * Whether event subjects are published. Only fan-outs that may publish them respond. Without one, the
+   * broker responds with "no responders".
+   */
   readonly event_subjects: "on" | "off";
   /** Why they are off. */
   readonly reason?: string;
@@ -28,7 +34,10 @@ export interface PublishingState {
 
 const SLASH = 0x2f;
 
-/** Why nothing is published while authentication is on. The broker doesn't know roles, so every subscriber would receive every change. */
+/**
+ * Why nothing is published while authentication is on. The broker doesn't know roles, so every subscriber
+ * would receive every change.
+ */
 const AUTH_ON_REASON = "authentication is on, so changes are not published: use a watch, or --event-prefixes";
 const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are published: use a watch";
 

@@ -5,7 +5,11 @@ import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@q
 import type { WatcherSpec } from "@quorate/watch";
 import { decodeWatchRequest } from "@quorate/wire";
 
-/** The position at which a watch resumes: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one string, `125` or `125.3`, so that subscribers have only one value to keep. */
+/**
+ * The position at which a watch resumes: at `revision`, after the first `events` events of it that the watch
+ * has sent. Messages show it as one string, `125` or `125.3`, so that subscribers have only one value to
+ * keep.
+ */
 export interface ResumePosition {
   /** 0: from now on. */
   readonly revision: Revision;
@@ -49,7 +53,10 @@ export type JsonEncoding = "application/json" | "text/json";
 
 const OPEN_BRACE = 0x7b;
 
-/** Returns the encoding of a request in JSON. `undefined`: it is in protobuf. No WatchOpen begins with a brace. */
+/**
+ * Returns the encoding of a request in JSON. `undefined`: it is in protobuf. No WatchOpen begins with a
+ * brace.
+ */
 export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncoding | undefined {
   const type = headerOf(headers, "content-type")?.toLowerCase() ?? "";
   if (type.startsWith("text/json")) return "text/json";
@@ -57,8 +64,8 @@ export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncodi
 }
 
 /**
- * Reads a WatchCreateRequest of etcd, with two differences: `prefix` takes the place of a `range_end`, and `start_revision` may be the
- * `next_revision` of an earlier message.
+ * Reads a WatchCreateRequest of etcd, with two differences: `prefix` takes the place of a `range_end`, and
+ * `start_revision` may be the `next_revision` of an earlier message.
  *
  * @throws {JsonRequestError}
  */

@@ -12,15 +12,18 @@ export interface JsonWatchOptions {
   /** A message ends after the event with which its text reaches this length. */
   readonly messageBytes: number;
   /**
-   * The watch ends after about this many bytes of messages. Its subscriber then asks for the rest. So one that reads slowly, or not at
-   * all, never has more than this waiting.
+   * The watch ends after about this many bytes of messages. Its subscriber then asks for the rest. So one
+   * that reads slowly, or not at all, never has more than this waiting.
    */
   readonly watchBytes: number;
 }
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** Turns the items of one watcher into the messages that its subscriber gets: numbered, and each with the position to resume from. */
+/**
+ * Turns the items of one watcher into the messages that its subscriber gets: numbered, and each with the
+ * position to resume from.
+ */
 export class JsonWatch {
   readonly #request: JsonWatchRequest;
   #sequence = 0;
@@ -76,7 +79,10 @@ export class JsonWatch {
     return this.#message({}, reached as Revision, origin);
   }
 
-  /** Returns the last message of a watch that can be resumed elsewhere. It has no number, so that subscribers send a new request. */
+  /**
+   * Returns the last message of a watch that can be resumed elsewhere. It has no number, so that subscribers
+   * send a new request.
+   */
   endedMessage(reason: string): string {
     return JSON.stringify({ ended: reason, ...this.#resumeFields });
   }
@@ -113,7 +119,8 @@ export class JsonWatch {
       );
       const earlier = revision === this.#lastEvent.revision ? this.#lastEvent.events : 0;
       this.#lastEvent = { revision, events: earlier + 1 };
-      if (revision === from.revision && earlier < from.events) continue; // the subscriber has it from an earlier watch
+      // The subscriber has it from an earlier watch.
+      if (revision === from.revision && earlier < from.events) continue;
       if (bytes >= this.options.messageBytes) {
         yield this.#eventsMessage(texts, (revision - 1) as Revision, origin); // this event is still to come
         texts = [];

@@ -51,17 +51,21 @@ interface ActiveWatch {
 const WINDOW_BYTES = 512 * 1024;
 /** The interval of heartbeats. Subscribers send a new request after a few missing ones. */
 const HEARTBEAT_MS = 2000;
-/** A watch ends after this many heartbeats in a row without a subscriber. That leaves a subscriber the time to connect to another broker. */
+/**
+ * A watch ends after this many heartbeats in a row without a subscriber. That leaves a subscriber the time to
+ * connect to another broker.
+ */
 const MISSED_HEARTBEATS_MAX = 3;
 const WATCHER = 1 as WatcherNumber;
 /** How many stream ids are reserved for these watches: more than a fan-out opens during its life. */
 const RESERVED_IDS = 2n ** 32n;
 
 /**
- * Watches of plain NATS clients, which send one request and then only read. Each is a stream of the hub with one watcher.
+ * Watches of plain NATS clients, which send one request and then only read. Each is a stream of the hub with
+ * one watcher.
  *
- * The subscriber acknowledges nothing. It notices a lost message by the numbers, and the end of the fan-out by missing heartbeats. The
- * broker reports when nobody subscribes to the inbox any more.
+ * The subscriber acknowledges nothing. It notices a lost message by the numbers, and the end of the fan-out
+ * by missing heartbeats. The broker reports when nobody subscribes to the inbox any more.
  */
 export class JsonWatches {
   readonly #watches = new Map<StreamId, ActiveWatch>();
@@ -82,7 +86,10 @@ export class JsonWatches {
     return this.#watches.has(stream);
   }
 
-  /** Whether a stream of {@link open} has this id, or may get it. Others may not use it, because they could guess it. */
+  /**
+   * Whether a stream of {@link open} has this id, or may get it. Others may not use it, because they could
+   * guess it.
+   */
   reserves(stream: StreamId): boolean {
     return BigInt.asUintN(64, stream - this.source) <= RESERVED_IDS;
   }

@@ -6,7 +6,10 @@ import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 
-/** The result of the last election: whether this fan-out publishes event subjects, and how far they are published. */
+/**
+ * The result of the last election: whether this fan-out publishes event subjects, and how far they are
+ * published.
+ */
 export interface PublisherElectionMessage {
   readonly kind: "publisher-election";
   readonly isElected: boolean;
@@ -31,12 +34,13 @@ interface PublishedPosition {
 }
 
 /**
- * Publishes every event on its event subject, while this fan-out is the elected publisher. It watches all keys like any
- * subscriber, so the hub handles gaps in the feed, changes of the node, and catching up. A confirmation of the broker
- * acknowledges the events.
+ * Publishes every event on its event subject, while this fan-out is the elected publisher. It watches all
+ * keys like any subscriber, so the hub handles gaps in the feed, changes of the node, and catching up. A
+ * confirmation of the broker acknowledges the events.
  *
- * Revisions are published in order. After a lost connection, or another publisher, it goes on after the last confirmed
- * revision. So some events may be published twice. None is left out, unless it has been compacted meanwhile.
+ * Revisions are published in order. After a lost connection, or another publisher, it goes on after the last
+ * confirmed revision. So some events may be published twice. None is left out, unless it has been compacted
+ * meanwhile.
  */
 export class EventPublisher {
   #published = 0 as Revision;
@@ -63,7 +67,10 @@ export class EventPublisher {
     return this.#published;
   }
 
-  /** Called when a new hub begins at `revision`. The first election takes seconds, and the events of that time must not be left out. */
+  /**
+   * Called when a new hub begins at `revision`. The first election takes seconds, and the events of that time
+   * must not be left out.
+   */
   hubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
@@ -105,7 +112,8 @@ export class EventPublisher {
     this.#flushing = undefined;
     if (hub === undefined || !this.#open) return;
     if (confirmed === undefined || confirmed === "void") return this.#flush();
-    if (!isConfirmed) return this.#close(hub); // the next election result opens it again, after the last confirmed revision
+    // The next election result opens it again, after the last confirmed revision.
+    if (!isConfirmed) return this.#close(hub);
     this.#published = confirmed.revision;
     hub.acknowledge(EVENT_STREAM, confirmed.sequence);
     if (this.#sent.sequence > confirmed.sequence) this.#flush();

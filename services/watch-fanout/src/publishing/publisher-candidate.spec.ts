@@ -66,8 +66,8 @@ describe("PublisherCandidate", () => {
     bench.time.advance(950);
     bench.respondAfterMs = undefined;
     bench.time.advance(10_000);
-    // Each second it sees that its last request was not answered. If the time counted from the last response, it would go on
-    // until 4000.
+    // Each second it sees that its last request was not answered. If the time counted from the last response,
+    // it would go on until 4000.
     expect(bench.lostAt).toBe(HOLD_MS);
   });
 

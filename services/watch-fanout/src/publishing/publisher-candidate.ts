@@ -18,8 +18,8 @@ export interface PublisherCandidateOptions {
   readonly renewMs: number;
   readonly responseTimeoutMs: number;
   /**
-   * How long this fan-out goes on publishing without a response. The leader must wait at least as long before it elects another
-   * one, so that there is only one publisher.
+   * How long this fan-out goes on publishing without a response. The leader must wait at least as long before
+   * it elects another one, so that there is only one publisher.
    */
   readonly leaseMs: number;
 }
@@ -36,8 +36,8 @@ export interface PublisherCandidateDependencies {
 }
 
 /**
- * Asks the leader regularly to elect this fan-out as the publisher of event subjects. Each request names the revision
- * up to which events are published, so that a new leader learns it.
+ * Asks the leader regularly to elect this fan-out as the publisher of event subjects. Each request names the
+ * revision up to which events are published, so that a new leader learns it.
  */
 export class PublisherCandidate {
   #timer: Timer | undefined;

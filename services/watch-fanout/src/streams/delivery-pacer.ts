@@ -2,7 +2,10 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/** The pause after a full turn of large deliveries while memory is short or full. In it the sockets free memory, and clients that don't read are disconnected. */
+/**
+ * The pause after a full turn of large deliveries while memory is short or full. In it the sockets free
+ * memory, and clients that don't read are disconnected.
+ */
 const PAUSE_MS = { short: 30, full: 250 };
 
 /** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */

@@ -48,7 +48,10 @@ export type FanoutMessage =
   /** Only starts a turn of the actor, in which the hub replays or delivers more events. */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
-  /** The periodic tick, which drops subscribers that were idle for too long, and watchers that stay behind a compaction. */
+  /**
+   * The periodic tick, which drops subscribers that were idle for too long, and watchers that stay behind a
+   * compaction.
+   */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
@@ -77,12 +80,13 @@ export interface FanoutActorDependencies extends Omit<
 }
 
 /**
- * The actor that owns the hub, which matches events to the streams of all subscribers, and passes the feed to it. Each turn sends at most one message per
- * stream. While no node is followed there is no hub. Then new streams are refused, and existing ones are ended when
- * their subscriber asks, because another fan-out may have a node.
+ * The actor that owns the hub, which matches events to the streams of all subscribers, and passes the feed to
+ * it. Each turn sends at most one message per stream. While no node is followed there is no hub. Then new
+ * streams are refused, and existing ones are ended when their subscriber asks, because another fan-out may
+ * have a node.
  *
- * The hub gets no event that was written under newer users and roles than the known ones. It reads such events as history, after the
- * forbidden watches have ended.
+ * The hub gets no event that was written under newer users and roles than the known ones. It reads such
+ * events as history, after the forbidden watches have ended.
  */
 export class FanoutActor implements Actor<FanoutMessage> {
   readonly #streams: SubscriberStreams;
@@ -197,7 +201,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
   }
 
-  /** Handles a message. An error ends the stream that caused it, or all streams. Subscribers then open theirs again, and miss no event. */
+  /**
+   * Handles a message. An error ends the stream that caused it, or all streams. Subscribers then open theirs
+   * again, and miss no event.
+   */
   receive(message: FanoutMessage): void {
     let stream: StreamId | undefined;
     if (message.kind === "open") stream = message.open.stream;
@@ -286,8 +293,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#eventPublisher.hubOpened(revision);
       return;
     }
-    // A raft-node in the same process sends positions directly, but its events travel through the broker. So a position may arrive
-    // before its events. Events that are still missing at the next position are lost.
+    // A raft-node in the same process sends positions directly, but its events travel through the broker. So
+    // a position may arrive before its events. Events that are still missing at the next position are lost.
     const missing = isSameNode ? this.#lastPositionRevision : revision;
     this.#lastPositionRevision = revision;
     if (missing > this.#hub.revision) {

@@ -2,8 +2,8 @@ import type { Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { StreamId } from "@quorate/watch";
 
 /**
- * Adds spans to traces. For a watcher: the time from its creation until it has caught up. For a write: the delivery of
- * its batch. While nothing is sampled, this costs one check per turn.
+ * Adds spans to traces. For a watcher: the time from its creation until it has caught up. For a write: the
+ * delivery of its batch. While nothing is sampled, this costs one check per turn.
  */
 export class FanoutSpans {
   #created: { readonly stream: StreamId | undefined; readonly span: Span }[] = [];
@@ -16,7 +16,10 @@ export class FanoutSpans {
     return this.#created[0]?.span.context;
   }
 
-  /** Watchers were created by the request of `trace`. A watch in JSON has no stream yet, so its span ends with this turn. */
+  /**
+   * Watchers were created by the request of `trace`. A watch in JSON has no stream yet, so its span ends with
+   * this turn.
+   */
   created(stream: StreamId | undefined, trace: TraceContext | undefined): void {
     const span = this.#start("watch-fanout create", trace, "server");
     if (span !== undefined) this.#created.push({ stream, span });

@@ -3,7 +3,10 @@ import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
-/** How many traces are kept. They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
+/**
+ * How many traces are kept. They take about 1.5 MB. A watcher that is further behind gets its events without
+ * traces.
+ */
 export const TRACES_MAX = 10_000;
 
 /** The traces of the newest sampled writes in the feed. History has none. */
@@ -23,7 +26,9 @@ export class RecentTraces {
     }
   }
 
-  /** Returns only the traces of these events, since a subscriber may not be allowed to know of other writes. */
+  /**
+   * Returns only the traces of these events, since a subscriber may not be allowed to know of other writes.
+   */
   forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
     return this.#newest === 0 ? undefined : guardTelemetry("tracing", () => this.#find(items));
   }

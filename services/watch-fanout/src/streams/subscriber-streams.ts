@@ -40,7 +40,10 @@ import { startingAfter, WaitingRequests } from "./waiting-requests";
 export interface OpenMessage {
   readonly kind: "open";
   readonly open: WatchOpen;
-  /** The application that sent it. `undefined`: a gateway, which knows what its clients have seen and may read. */
+  /**
+   * The application that sent it. `undefined`: a gateway, which knows what its clients have seen and may
+   * read.
+   */
   readonly application: Application | undefined;
   /** The subscriber can't join a message that comes in parts. */
   readonly needsSingleMessage: boolean;
@@ -69,7 +72,10 @@ export interface SubscriberStreamsOptions {
   readonly streamIdleMs: number;
   /** Streams served at once. Further ones are refused, and subscribers ask another fan-out. */
   readonly streamsMax: number;
-  /** Returns the lineage nonce of the cluster that is served, if it has one. Applications notice a restore when it changes. */
+  /**
+   * Returns the lineage nonce of the cluster that is served, if it has one. Applications notice a restore
+   * when it changes.
+   */
   readonly lineageMark?: () => number | undefined;
 }
 
@@ -135,7 +141,10 @@ const STREAM_ID_IN_USE: Refusal = {
   text: "the id of the stream is taken: use another one",
 };
 
-/** A stream that is opened while the fan-out is cut off lasts at least this long, so that a heartbeat tells it its position. */
+/**
+ * A stream that is opened while the fan-out is cut off lasts at least this long, so that a heartbeat tells it
+ * its position.
+ */
 const CUT_OFF_STREAM_MS = 3000;
 
 /** The memory of a waiting request without its watchers. */
@@ -147,8 +156,9 @@ const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
 /**
  * The streams of gateways and applications, and what applications may watch.
  *
- * Each kind of sender has subjects of its own, and the broker lets only gateways use theirs. Gateways have checked their clients.
- * Applications are checked here, by the users that a linearizable read finds after the request.
+ * Each kind of sender has subjects of its own, and the broker lets only gateways use theirs. Gateways have
+ * checked their clients. Applications are checked here, by the users that a linearizable read finds after the
+ * request.
  */
 export class SubscriberStreams {
   readonly #streams = new Map<StreamId, Stream>();
@@ -172,7 +182,10 @@ export class SubscriberStreams {
     return this.#streams.size + this.#json.size;
   }
 
-  /** True if the fan-out is cut off, and its node names no leader yet. Once the node does, events usually flow again. */
+  /**
+   * True if the fan-out is cut off, and its node names no leader yet. Once the node does, events usually flow
+   * again.
+   */
   get isCutOffWithoutLeader(): boolean {
     return this.#openedWhileCutOff !== undefined && !this.#knowsLeader;
   }
@@ -213,7 +226,9 @@ export class SubscriberStreams {
     this.#waiting.executeUpTo(requestNumber, revision);
   }
 
-  /** Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs. */
+  /**
+   * Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs.
+   */
   usersChanged(): void {
     const { permissions } = this.dependencies;
     const hub = this.dependencies.hub();
@@ -233,7 +248,10 @@ export class SubscriberStreams {
     }
   }
 
-  /** While the fan-out is cut off, it ends the streams of applications that have all its events. Without new events they would look like a store without changes. Gateways are notified, and decide for their clients. */
+  /**
+   * While the fan-out is cut off, it ends the streams of applications that have all its events. Without new
+   * events they would look like a store without changes. Gateways are notified, and decide for their clients.
+   */
   setCutOff(isCutOff: boolean, knowsLeader: boolean): void {
     this.#knowsLeader = knowsLeader;
     const { hub, clock, logger } = this.dependencies;
@@ -388,7 +406,10 @@ export class SubscriberStreams {
     this.#execute({ id, first: 1, commands: [create] }, revision);
   }
 
-  /** True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was ended for that reason. */
+  /**
+   * True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was
+   * ended for that reason.
+   */
   #hasNothingFor(starts: readonly Revision[]): boolean {
     const revision = this.dependencies.hub()?.revision ?? 0;
     return (
@@ -418,8 +439,8 @@ export class SubscriberStreams {
   }
 
   /**
-   * Carries out a request of an application once the leader has reported the revision of the store, and the users. If too many requests
-   * wait, this one is dropped: subscribers repeat their commands and their token.
+   * Carries out a request of an application once the leader has reported the revision of the store, and the
+   * users. If too many requests wait, this one is dropped: subscribers repeat their commands and their token.
    *
    * @param ranges Those of the watchers that the request creates.
    */
@@ -434,13 +455,17 @@ export class SubscriberStreams {
     );
   }
 
-  /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
+  /**
+   * A new watch of an application waits for the leader: the application may have written anywhere, and its
+   * user may have changed.
+   */
   #command(request: CommandRequest, stream: Stream): void {
     const { id, first, commands } = request;
     const ranges = stream.application === undefined ? [] : createdRanges(commands);
     if (ranges.length === 0) return this.#execute(request);
     this.#afterLeader(id, ranges, (revision) => {
-      // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only once.
+      // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only
+      // once.
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
       const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
       const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - first)));
@@ -456,7 +481,10 @@ export class SubscriberStreams {
     });
   }
 
-  /** Checks the permissions for new watchers, the memory and the user's quota. The first two are checked again afterwards, because they may change during the quota check. */
+  /**
+   * Checks the permissions for new watchers, the memory and the user's quota. The first two are checked again
+   * afterwards, because they may change during the quota check.
+   */
   #admit(
     id: StreamId | undefined,
     { application, reply }: { readonly application: Application; readonly reply: string },

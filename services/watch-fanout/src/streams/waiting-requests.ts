@@ -8,10 +8,15 @@ interface WaitingRequest {
   readonly execute: (revision: Revision) => void;
 }
 
-/** The memory limit for waiting requests. Without a quorum none completes, and every subscriber repeats its request each second. */
+/**
+ * The memory limit for waiting requests. Without a quorum none completes, and every subscriber repeats its
+ * request each second.
+ */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Requests of applications that wait for the leader, which reports the current revision and who may watch. */
+/**
+ * Requests of applications that wait for the leader, which reports the current revision and who may watch.
+ */
 export class WaitingRequests {
   #waiting: WaitingRequest[] = [];
   #lastRequestNumber = 0;

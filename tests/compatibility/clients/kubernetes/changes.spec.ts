@@ -151,7 +151,8 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
   await client.compact({ revision });
 }
 
-// Goal: one command finds the change that caused an outage, although the history is gone, and the printed command takes it back.
+// Goal: one command finds the change that caused an outage, although the history is gone, and the printed
+// command takes it back.
 (missing.length === 0 ? describe : describe.skip)("one bad change among 5,000 others", () => {
   it("is found in Quorate's backups, and undone", async () => {
     await using owned = new AsyncDisposableStack();

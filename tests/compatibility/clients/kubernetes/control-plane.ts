@@ -41,7 +41,9 @@ export interface ControlPlaneOptions {
   readonly readyWithinMs?: number;
 }
 
-/** Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers. */
+/**
+ * Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers.
+ */
 export class ControlPlane implements AsyncDisposable {
   readonly #directory: TemporaryDirectory;
   readonly #processes: ManagedProcess[] = [];
@@ -92,7 +94,9 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * An API server's response to a GET of this path. @throws {Error} The status was not 200; the message has the response.
+   * An API server's response to a GET of this path.
+   *
+   * @throws {Error} The status was not 200; the message has the response.
    */
   async get(server: number, path: string): Promise<string> {
     const { status, body } = await this.send(server, "GET", path);

@@ -88,7 +88,8 @@ interface Resource {
     for (const { key, value, modRevision } of kvs!) {
       const text = Buffer.from(key!).toString();
       const parsed = parseRegistryKey(text)!;
-      // The API has no records of allocators, and no longer serves the version in which definitions are stored.
+      // The API has no records of allocators, and no longer serves the version in which definitions are
+      // stored.
       if (
         ["ranges", "masterleases", "peerserverleases", "customresourcedefinitions"].includes(parsed.resource)
       )
@@ -116,7 +117,8 @@ interface Resource {
     );
   });
 
-  // Validation would refuse objects with all fields, so they go straight into the store. The server then encodes each in both ways.
+  // Validation would refuse objects with all fields, so they go straight into the store. The server then
+  // encodes each in both ways.
   it("decodes each version of each built-in kind, with all fields filled, to the server's JSON", async () => {
     const filled = filledObjects();
     const { groups } = await getJson<{ groups: { versions: { groupVersion: string }[] }[] }>("/apis");

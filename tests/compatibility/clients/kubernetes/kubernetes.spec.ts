@@ -24,7 +24,8 @@ interface List {
   readonly items: readonly Named[];
 }
 
-// Unmodified Kubernetes: two API servers and all controllers, on three members with kubeadm's flags and an intermediate CA.
+// Unmodified Kubernetes: two API servers and all controllers, on three members with kubeadm's flags and an
+// intermediate CA.
 (missing.length === 0 ? describe : describe.skip)("a control plane of Kubernetes", () => {
   let cluster: KubeadmMembers;
   let plane: ControlPlane;
@@ -111,7 +112,8 @@ interface List {
       const notes = await list(1 - writer, "/api/v1/namespaces/shop/configmaps");
       expect(notes.items.map(({ metadata }) => metadata.name)).toContain(`note-${i}`);
     }
-    // The response must come from the watch caches, which ask the store for its revision, and not from a full list.
+    // The response must come from the watch caches, which ask the store for its revision, and not from a full
+    // list.
     for (const server of [0, 1]) {
       const metrics = (await plane.get(server, "/metrics")).split("\n");
       const consistentReads = metrics.filter((line) => line.includes("consistent_read_total{"));
@@ -125,7 +127,8 @@ interface List {
       const leader = await cluster.leader();
       const scaled = scale(replicas);
       await leader.process.kill();
-      // After an unknown outcome the API server returns an error. Setting a number of replicas can be repeated.
+      // After an unknown outcome the API server returns an error. Setting a number of replicas can be
+      // repeated.
       await scaled.catch(() => eventually("an answer", { withinMs: 20_000 }, () => scale(replicas)));
       await untilReplicas(1, replicas);
       leader.process.start();
@@ -179,7 +182,9 @@ interface List {
     const QUOTA = { prefix: "/registry/pods/", bytes: 2 * 1024 * 1024 };
     const CALLERS = 20;
     const REPORT = randomBytes(30_000).toString("base64");
-    /** The flood goes on until each node and the controllers have renewed this often after the first refusal. */
+    /**
+     * The flood goes on until each node and the controllers have renewed this often after the first refusal.
+     */
     const RENEWALS = 5;
     let nodes: NodeLeases;
     let logBefore: string;

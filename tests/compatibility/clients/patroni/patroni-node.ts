@@ -13,7 +13,10 @@ const USER = "postgres";
 const DEBIAN_POSTGRES = "/usr/lib/postgresql";
 const COMMAND_MAX_MS = 30_000;
 
-/** The reasons why Patroni can't run here. PostgreSQL refuses to run as root, so root must be able to switch users. */
+/**
+ * The reasons why Patroni can't run here. PostgreSQL refuses to run as root, so root must be able to switch
+ * users.
+ */
 export function missingForPatroni(): readonly string[] {
   const missing = ["patroni", "setpriv"].filter((name) => findProgram(name) === undefined);
   if (postgresPrograms() === undefined) missing.push("postgresql");
@@ -39,7 +42,10 @@ export interface PatroniMember {
   readonly timeline?: number;
 }
 
-/** Patroni's settings of these names, in seconds. The primary steps down if the store fails for longer than `retry_timeout`. */
+/**
+ * Patroni's settings of these names, in seconds. The primary steps down if the store fails for longer than
+ * `retry_timeout`.
+ */
 export type PatroniTiming = Readonly<Record<"ttl" | "loop_wait" | "retry_timeout", number>>;
 
 /** The smallest TTL that Patroni accepts, and the longest `retry_timeout` that fits it. */
@@ -102,7 +108,11 @@ export class PatroniNode {
     }
   }
 
-  /** All members, as this node sees them. @throws {Error} It does not answer. */
+  /**
+   * All members, as this node sees them.
+   *
+   * @throws {Error} It does not answer.
+   */
   async members(): Promise<readonly PatroniMember[]> {
     return ((await this.#api.get("/cluster")).json as { members: PatroniMember[] }).members;
   }
@@ -134,7 +144,8 @@ function configurationOf(
     scope: "shop",
     name,
     restapi: { listen: api, connect_address: api },
-    // Otherwise it asks for the list of members before it logs in, which the latest versions of etcd refuse, too.
+    // Otherwise it asks for the list of members before it logs in, which the latest versions of etcd refuse,
+    // too.
     etcd3: { hosts: gateways, use_proxies: true, ...CLIENT },
     bootstrap: {
       dcs: { ...timing, postgresql: { use_pg_rewind: true } },

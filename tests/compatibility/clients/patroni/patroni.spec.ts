@@ -41,7 +41,8 @@ const untilReplicated = (at: PatroniNode, rows: number): Promise<unknown> =>
 
 const describeWithPatroni = missing.length === 0 ? describe : describe.skip;
 
-// Unmodified Patroni, which logs in with a password, and whose leader key decides which PostgreSQL takes writes. The tests build on each other.
+// Unmodified Patroni, which logs in with a password, and whose leader key decides which PostgreSQL takes
+// writes. The tests build on each other.
 describeWithPatroni("two servers of PostgreSQL under Patroni", () => {
   let cluster: QuorateCluster;
   let directory: TemporaryDirectory;
@@ -112,7 +113,9 @@ async function untilWitnessOpen(members: MemberCluster): Promise<void> {
     });
 }
 
-/** Starts two members with a witness, and beside each a Patroni of the same name that uses only this member. */
+/**
+ * Starts two members with a witness, and beside each a Patroni of the same name that uses only this member.
+ */
 async function twoSites(
   stack: AsyncDisposableStack,
   flags: readonly string[] = [],
@@ -155,8 +158,8 @@ async function lead(members: MemberCluster, name: string): Promise<void> {
 describeWithPatroni("two sites, each with PostgreSQL and one member, and a witness", () => {
   it("keep their primary through the loss of the other site, whichever member has led", async () => {
     await using stack = new AsyncDisposableStack();
-    // Patroni's installers set this election timeout. `ttl` and `retry_timeout` are Patroni's defaults. With its `loop_wait` of 10 s, a
-    // request could miss most of the failover by chance.
+    // Patroni's installers set this election timeout. `ttl` and `retry_timeout` are Patroni's defaults. With
+    // its `loop_wait` of 10 s, a request could miss most of the failover by chance.
     const timing = { ttl: 30, loop_wait: 1, retry_timeout: 10 };
     const { members, nodes } = await twoSites(stack, ["--election-timeout=5000"], timing);
     const { primary, replica, timeline } = await pair(nodes);

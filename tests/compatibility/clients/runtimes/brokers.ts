@@ -6,7 +6,10 @@ import { newBrokerCredentials } from "@quorate/transport-nats";
 
 import { TestAuthority } from "../../../harness/test-authority";
 
-/** The options of `QuorateClient.connect` for a broker, and a part of the outcome that `connect.mjs` must print. */
+/**
+ * The options of `QuorateClient.connect` for a broker, and a part of the outcome that `connect.mjs` must
+ * print.
+ */
 export type Attempt = readonly [options: object, outcome: string];
 
 export interface Brokers {

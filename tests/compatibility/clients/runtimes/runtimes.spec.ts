@@ -26,8 +26,8 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
   ["Deno", [deno!, "run", "--no-prompt", "--allow-net", "--allow-read"]],
 ];
 
-// Goal: the library works wherever applications run it. Method: it is packed and installed in an empty directory. There the real bundlers
-// and runtimes get one application, which uses a member over mutual TLS.
+// Goal: the library works wherever applications run it. Method: it is packed and installed in an empty
+// directory. There the real bundlers and runtimes get one application, which uses a member over mutual TLS.
 (isInstalled ? describe : describe.skip)("the packed client library", () => {
   const stack = new AsyncDisposableStack();
   let project: string;
@@ -120,7 +120,8 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
       async (kind) => {
         const attempts = Object.entries(brokers[kind]);
         const given = Object.fromEntries(attempts.map(([name, [options]]) => [name, options]));
-        // The system trusts the brokers' CA. So a runtime that ignored `trustedCaFile` would connect in spite of a wrong one.
+        // The system trusts the brokers' CA. So a runtime that ignored `trustedCaFile` would connect in spite
+        // of a wrong one.
         const trust = `NODE_EXTRA_CA_CERTS=${brokers.caFile}`;
         const printed = await install(
           ["env", trust, ...runtime, "connect.mjs", JSON.stringify(given)],

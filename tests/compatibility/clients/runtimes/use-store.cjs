@@ -1,4 +1,7 @@
-/** Uses the main features of the library, and prints what it has seen. The first argument has the options of `connect` as JSON. */
+/**
+ * Uses the main features of the library, and prints what it has seen. The first argument has the options of
+ * `connect` as JSON.
+ */
 module.exports = async function useStore(QuorateClient, QuorateError) {
   const client = await QuorateClient.connect(JSON.parse(process.argv[2]));
   const { revision } = await client.put("key", "value");

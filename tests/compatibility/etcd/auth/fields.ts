@@ -20,7 +20,8 @@ const WITHOUT_INFLUENCE: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Returns the fields of requests that no request of the table has. So a new field must be put into a request there, or into the list above.
+ * Returns the fields of requests that no request of the table has. So a new field must be put into a request
+ * there, or into the list above.
  */
 export function missingFields(): readonly string[] {
   const used = new Map<string, Set<string>>();

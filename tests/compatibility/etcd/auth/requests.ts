@@ -1,6 +1,8 @@
 import type { etcdserverpb } from "@quorate/protocol";
 
-/** What a caller needs for a request, besides being logged in. `[access, keys]`: this access to these keys. */
+/**
+ * What a caller needs for a request, besides being logged in. `[access, keys]`: this access to these keys.
+ */
 export type Need = "nothing" | "login" | "root" | readonly (readonly [Access, Keys])[];
 export type Access = "read" | "write";
 /** Ranges of keys that roles allow or not. */

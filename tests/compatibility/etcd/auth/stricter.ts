@@ -57,7 +57,10 @@ const OTHER_RESPONSES: readonly ((difference: AccessDifference) => boolean)[] = 
   ({ sent, caller }) => isFor("RoleGet", "Compact")(sent) && caller.isRoot === true,
 ];
 
-/** Whether a difference is intended: Quorate refuses what a rule above covers, or the difference doesn't matter. */
+/**
+ * Whether a difference is intended: Quorate refuses what a rule above covers, or the difference doesn't
+ * matter.
+ */
 export function isIntended(difference: AccessDifference): boolean {
   const { sent, isRefused } = difference;
   return (

@@ -18,7 +18,10 @@ export interface ClientPaths extends FileTexts {
   readonly crl: string;
 }
 
-/** Connects and sends something. `ended` aborts when the server has its verdict. Throws at once if it can't use the files. */
+/**
+ * Connects and sends something. `ended` aborts when the server has its verdict. Throws at once if it can't
+ * use the files.
+ */
 type Client = (port: number, files: ClientPaths, ended: AbortSignal) => Promise<unknown>;
 
 /** The client library, commands, services and the takeover all reach brokers with `brokerAccess`. */

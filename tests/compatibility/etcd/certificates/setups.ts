@@ -77,7 +77,10 @@ function tooLong(wish?: Wish): Setup {
   return { shown: [leaf(second, wish), second, limited], trusted: [ROOT], acceptedAs: "neither" };
 }
 
-/** OpenSSL refuses such a certificate for its usage, and then tells no other fault. So the rows with it test our own look at chains. */
+/**
+ * OpenSSL refuses such a certificate for its usage, and then tells no other fault. So the rows with it test
+ * our own look at chains.
+ */
 const ODD: Wish = { extensions: [usages("any")] };
 const rsa = (modulusLength: number): Wish => ({ keys: generateKeyPairSync("rsa", { modulusLength }) });
 const RSA = rsa(2048);

@@ -7,15 +7,18 @@ type WalkPlan = WalkOptions & Omit<WalkedClusterOptions, "program" | "directory"
 
 export const USUAL = { sizes: [1, 2, 3, 4], removes: "leader", restartsAll: false } as const;
 
-/** The installed etcd adds no member while a voter is down. Quorate does if a majority is left without the new member. */
+/**
+ * The installed etcd adds no member while a voter is down. Quorate does if a majority is left without the new
+ * member.
+ */
 const SAFE_ADDITIONS = [
   cellName("add learner", 3, 1),
   cellName("add learner", 4, 1),
   cellName("add voter", 4, 1),
 ];
 
-// Goal: Quorate accepts and refuses the same changes of members as etcd, and serves all its keys after each. Method: a
-// cluster of each program takes the same walk, with etcdctl's commands and the same flags.
+// Goal: Quorate accepts and refuses the same changes of members as etcd, and serves all its keys after each.
+// Method: a cluster of each program takes the same walk, with etcdctl's commands and the same flags.
 export function compareWalks(plans: readonly WalkPlan[]): void {
   whereEtcdIsInstalled("every change of members", () => {
     it.concurrent.each(plans)(

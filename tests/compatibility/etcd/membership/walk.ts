@@ -36,7 +36,10 @@ export interface WalkOptions {
 
 /** Takes one cluster through all cells, because a start of a member costs much more than a change. */
 export class Walk {
-  /** The responses in each cell. The name of a cell comes from the state of the cluster, not from the plan of the walk. */
+  /**
+   * The responses in each cell. The name of a cell comes from the state of the cluster, not from the plan of
+   * the walk.
+   */
   readonly #responses = new Map<string, ResponseText[]>();
   #step = "the start";
 

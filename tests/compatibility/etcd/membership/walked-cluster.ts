@@ -46,7 +46,10 @@ const ROOT = "root:secret";
 /** Idle threads of Go cost processor time. */
 const ONE_THREAD = { GOMAXPROCS: "1" };
 
-/** Members of etcd or of Quorate with the same flags, changed by etcdctl. It knows which members and keys there must be. */
+/**
+ * Members of etcd or of Quorate with the same flags, changed by etcdctl. It knows which members and keys
+ * there must be.
+ */
 export class WalkedCluster implements AsyncDisposable {
   /** The members that the cluster must list. */
   members: WalkedMember[] = [];
@@ -171,7 +174,10 @@ export class WalkedCluster implements AsyncDisposable {
     });
   }
 
-  /** etcd refuses changes until its voters have been connected for five seconds. Then it looks at the URL, which is taken. */
+  /**
+   * etcd refuses changes until its voters have been connected for five seconds. Then it looks at the URL,
+   * which is taken.
+   */
   async untilEtcdIsHealthy(): Promise<void> {
     if (this.options.program !== "etcd") return;
     for (const voter of this.voters)

@@ -22,8 +22,8 @@ export interface SearchLimits {
   readonly operationsMax: number;
   readonly timeMsMax: number;
   /**
-   * The maximum number of tried operations, about a microsecond each. Unlike time, it doesn't depend on the machine's
-   * load.
+   * The maximum number of tried operations, about a microsecond each. Unlike time, it doesn't depend on the
+   * machine's load.
    */
   readonly stepsMax: number;
   /** The maximum estimated memory for tried states. */
@@ -56,10 +56,10 @@ export interface LinearizabilityStatistics {
  * assume that revisions are this order. Ignores serializable reads.
  *
  * @param expiries Needed for each lease whose keys were read or written after its expiry.
- * @throws {HistoryViolation} There is no such order. The message shows the longest one that was found, and the
- *   operations that can't come next.
- * @throws {NotCheckedError} The history is beyond `limits`, or a transaction compares a revision whose value is
- *   unknown.
+ * @throws {HistoryViolation} There is no such order. The message shows the longest one that was found, and
+ *   the operations that can't come next.
+ * @throws {NotCheckedError} The history is beyond `limits`, or a transaction compares a revision whose value
+ *   is unknown.
  */
 export function checkLinearizable(
   operations: readonly Operation[],
@@ -130,7 +130,10 @@ function toSearchEntry(operation: Operation, identities: VersionIdentities): Sea
   };
 }
 
-/** Replaces the value of a write with an unknown outcome by a placeholder, if nobody ever read it. Such writes still matter, because they may overwrite or delete something. But the search need not tell them apart. */
+/**
+ * Replaces the value of a write with an unknown outcome by a placeholder, if nobody ever read it. Such writes
+ * still matter, because they may overwrite or delete something. But the search need not tell them apart.
+ */
 function maskUnreadValues(operation: Operation, identities: VersionIdentities): Operation {
   const { request, outcome } = operation;
   if (outcome.kind !== "unknown" || !mayChange(request)) return operation;

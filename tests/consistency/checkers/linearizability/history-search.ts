@@ -3,8 +3,8 @@ import { VisitedStates } from "./visited-states";
 /** The model of a store that executes one operation after the other. */
 export interface SearchModel<Operation, State> {
   /**
-   * Returns the state after `operation`, or `undefined` if the operation can't have this response in `state`. Doesn't
-   * change `state`.
+   * Returns the state after `operation`, or `undefined` if the operation can't have this response in `state`.
+   * Doesn't change `state`.
    */
   step(state: State, operation: Operation): State | undefined;
   equal(a: State, b: State): boolean;
@@ -12,28 +12,39 @@ export interface SearchModel<Operation, State> {
   hash(state: State): number;
 }
 
-/** An operation for the search. If its outcome is unknown, it may happen at any time after its call, or never. */
+/**
+ * An operation for the search. If its outcome is unknown, it may happen at any time after its call, or never.
+ */
 export interface SearchEntry<Operation> {
   readonly operation: Operation;
   readonly calledAt: number;
   /** `undefined` if the outcome is unknown. */
   readonly returnedAt: number | undefined;
-  /** A key for the operation's effect, only for unknown outcomes. Operations with the same key have the same effect, so only the first of them must be tried. */
+  /**
+   * A key for the operation's effect, only for unknown outcomes. Operations with the same key have the same
+   * effect, so only the first of them must be tried.
+   */
   readonly effectKey: string;
   /**
-   * Only for unknown outcomes: the time when a client first saw the written value; Infinity if none did. Operations
-   * that were seen early are tried first.
+   * Only for unknown outcomes: the time when a client first saw the written value; Infinity if none did.
+   * Operations that were seen early are tried first.
    */
   readonly observedAt: number;
 }
 
-/** The result of searching one segment, from which the search of the next one starts. All operations with a response have been ordered. `remaining` has those with an unknown outcome that were not used. */
+/**
+ * The result of searching one segment, from which the search of the next one starts. All operations with a
+ * response have been ordered. `remaining` has those with an unknown outcome that were not used.
+ */
 export interface SearchEnd<Operation, State> {
   readonly state: State;
   readonly remaining: readonly SearchEntry<Operation>[];
 }
 
-/** The longest order that a search has found, the resulting state, and an operation that must come next but can't. */
+/**
+ * The longest order that a search has found, the resulting state, and an operation that must come next but
+ * can't.
+ */
 export interface LongestOrder<Operation, State> {
   readonly order: readonly Operation[];
   readonly state: State;
@@ -90,13 +101,13 @@ type Frame<Operation, State> =
     };
 
 /**
- * The algorithm of Wing and Gong, with Lowe's optimisation ("Testing for linearizability", 2017). All calls and
- * returns are in a doubly linked list, ordered by time. An operation whose call comes before the first return can be
- * the next one. It is removed from the list, and put back if this leads to no solution. The set of chosen operations
- * is stored together with the resulting state, so that no such pair is tried twice.
+ * The algorithm of Wing and Gong, with Lowe's optimisation ("Testing for linearizability", 2017). All calls
+ * and returns are in a doubly linked list, ordered by time. An operation whose call comes before the first
+ * return can be the next one. It is removed from the list, and put back if this leads to no solution. The set
+ * of chosen operations is stored together with the resulting state, so that no such pair is tried twice.
  *
- * Operations with an unknown outcome have no return. They are kept separately and tried only if no other operation
- * fits, which happens when a read needs them. They may also be left out.
+ * Operations with an unknown outcome have no return. They are kept separately and tried only if no other
+ * operation fits, which happens when a read needs them. They may also be left out.
  */
 export class HistorySearch<Operation, State> {
   readonly #end: EndNode<Operation>;
@@ -112,8 +123,8 @@ export class HistorySearch<Operation, State> {
   deepest: LongestOrder<Operation, State> | undefined;
 
   /**
-   * @param onStep Called with each step. Throws to stop the search. Its argument is the memory needed for one more
-   *   state.
+   * @param onStep Called with each step. Throws to stop the search. Its argument is the memory needed for one
+   *   more state.
    */
   constructor(
     start: SearchEnd<Operation, State>,
@@ -132,8 +143,8 @@ export class HistorySearch<Operation, State> {
   }
 
   /**
-   * Returns an order of all operations with a response that the model accepts, and another one with each call.
-   * `undefined` if there are no more.
+   * Returns an order of all operations with a response that the model accepts, and another one with each
+   * call. `undefined` if there are no more.
    */
   next(): SearchEnd<Operation, State> | undefined {
     let resumed = this.#started ? this.#backtrack() : { node: this.#end.next, group: 0 };
@@ -169,7 +180,11 @@ export class HistorySearch<Operation, State> {
     return { state: this.#state, remaining };
   }
 
-  /** Chooses the next operation that fits, starting with `node` and `group`. @returns False if there is none. */
+  /**
+   * Chooses the next operation that fits, starting with `node` and `group`.
+   *
+   * @returns False if there is none.
+   */
   #advance(node: Node<Operation>, group: number): boolean {
     for (; node.kind === "call"; node = node.next) {
       const { operation } = node.entry;
@@ -203,7 +218,11 @@ export class HistorySearch<Operation, State> {
     return false;
   }
 
-  /** Undoes the last decision. @returns Where to continue the search; `undefined` if there was no decision. */
+  /**
+   * Undoes the last decision.
+   *
+   * @returns Where to continue the search; `undefined` if there was no decision.
+   */
   #backtrack(): { readonly node: Node<Operation>; readonly group: number } | undefined {
     const frame = this.#stack.pop();
     if (frame === undefined) return undefined;
@@ -294,7 +313,10 @@ function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   return { end, groups: sorted.map((members) => ({ members, used: 0 })) };
 }
 
-/** The time when the value of a group's first operation was first read. Groups that nobody read keep the order of their calls. The upper limit avoids subtracting infinities. */
+/**
+ * The time when the value of a group's first operation was first read. Groups that nobody read keep the order
+ * of their calls. The upper limit avoids subtracting infinities.
+ */
 function firstSeen([first]: UnknownGroup<unknown>["members"]): number {
   return Math.min(first!.entry.observedAt, Number.MAX_SAFE_INTEGER);
 }
@@ -323,7 +345,10 @@ function unlift<Operation>(node: CallNode<Operation>): void {
   node.next.previous = node;
 }
 
-/** Returns a 32-bit hash of an entry's index. XOR with it adds the entry to the hash of a set, or removes it (Zobrist hashing). */
+/**
+ * Returns a 32-bit hash of an entry's index. XOR with it adds the entry to the hash of a set, or removes it
+ * (Zobrist hashing).
+ */
 function zobristKey(entryIndex: number): number {
   let word = Math.imul(entryIndex + 1, 0x9e3779b1);
   word = Math.imul(word ^ (word >>> 15), 0x85ebca6b);

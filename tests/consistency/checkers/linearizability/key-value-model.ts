@@ -23,9 +23,9 @@ export const EMPTY_STATE: KeyValueState = { contents: new Map(), leases: new Set
 const sameValue: SameVersion = (a, b) => a.value === b.value && a.lease === b.lease;
 
 /**
- * The model of a key-value store for the search: puts, deletes, ranges, transactions and leases. It compares only
- * values, so the order that the search finds doesn't depend on revisions. There is one exception: if a transaction
- * compares a mod revision, `identities` tells which value had that revision.
+ * The model of a key-value store for the search: puts, deletes, ranges, transactions and leases. It compares
+ * only values, so the order that the search finds doesn't depend on revisions. There is one exception: if a
+ * transaction compares a mod revision, `identities` tells which value had that revision.
  */
 export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
   readonly #stamp: VersionFactory;
@@ -50,7 +50,8 @@ export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
     const { result, effects } = execute(state.contents, request, this.#stamp);
     if (isOk(operation) && !sameResult(result, operation.outcome.result, sameValue)) return undefined;
     const attached = effects.map(({ lease }) => lease).filter((lease) => lease !== undefined);
-    // A store refuses a put with a lease that has ended. So the put can't have succeeded, and with an unknown outcome it changes nothing.
+    // A store refuses a put with a lease that has ended. So the put can't have succeeded, and with an unknown
+    // outcome it changes nothing.
     if (attached.some((lease) => this.granted.has(lease) && !state.leases.has(lease)))
       return isOk(operation) ? undefined : state;
     const next = effects.length === 0 ? state : this.#applyEffects(state, effects);

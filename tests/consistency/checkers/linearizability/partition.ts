@@ -1,8 +1,8 @@
 import { spanContains, stepsOf, type KeySpan, type Operation } from "../history";
 
 /**
- * Splits a history into parts without common keys and leases. Each part can be checked separately, because a history
- * is linearizable exactly if the history of each object is (Herlihy and Wing, theorem 1).
+ * Splits a history into parts without common keys and leases. Each part can be checked separately, because a
+ * history is linearizable exactly if the history of each object is (Herlihy and Wing, theorem 1).
  */
 export function partitions(operations: readonly Operation[]): readonly (readonly Operation[])[] {
   const keys = new Set(operations.flatMap(({ request }) => spansOf(request).map(({ key }) => key)));

@@ -23,7 +23,12 @@ export interface SegmentedSearchOptions {
 /** The minimum size of a segment, because each segment needs a search of its own. */
 const OPERATIONS_MIN = 64;
 
-/** Searches a long history in segments. It splits the history at idle moments, when no operation with a response was in progress. There, all later operations follow all earlier ones in every possible order. The segments are searched one after another. If one has no solution, the search backtracks into the one before. Unused writes with an unknown outcome are passed on to the next segment. */
+/**
+ * Searches a long history in segments. It splits the history at idle moments, when no operation with a
+ * response was in progress. There, all later operations follow all earlier ones in every possible order. The
+ * segments are searched one after another. If one has no solution, the search backtracks into the one before.
+ * Unused writes with an unknown outcome are passed on to the next segment.
+ */
 export class SegmentedSearch<Operation, State> {
   readonly #segments: readonly (readonly SearchEntry<Operation>[])[];
   readonly #stack: HistorySearch<Operation, State>[] = [];

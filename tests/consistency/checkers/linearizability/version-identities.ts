@@ -2,8 +2,8 @@ import { executedSteps, isOk, type Operation } from "../history";
 import { reportViolation } from "../violation";
 
 /**
- * Collects from the responses which value had which mod revision, and when written values were first seen. If a
- * transaction compares a mod revision, it means the version that was read with it.
+ * Collects from the responses which value had which mod revision, and when written values were first seen. If
+ * a transaction compares a mod revision, it means the version that was read with it.
  */
 export class VersionIdentities {
   readonly #revisions = new Map<string, number>();

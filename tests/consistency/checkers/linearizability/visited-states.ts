@@ -5,7 +5,10 @@ export class VisitedStates<State> {
   constructor(private readonly model: { equal(a: State, b: State): boolean; hash(state: State): number }) {}
 
   /**
-   * Stores the pair. @param takenHash The hash of `taken`, which is copied. @returns False if the pair was already
+   * Stores the pair.
+   *
+   * @param takenHash The hash of `taken`, which is copied.
+   * @returns False if the pair was already
    * stored.
    */
   add(taken: Uint32Array, takenHash: number, state: State): boolean {

@@ -3,7 +3,9 @@ import { get, ok, refused, unknown, version, type Span } from "../operation-buil
 import { HistoryViolation } from "../violation";
 import { checkListAppend } from "./check-list-append";
 
-/** A list with its mod revision, for example ["x", 3, "x1", "x2"]. Elements are named `transaction.number`. */
+/**
+ * A list with its mod revision, for example ["x", 3, "x1", "x2"]. Elements are named `transaction.number`.
+ */
 type List = readonly [key: string, modRevision: number, ...elements: string[]];
 
 const found = ([key, modRevision, ...elements]: List): StepResult => ({

@@ -13,9 +13,9 @@ export interface ListAppendStatistics {
 }
 
 /**
- * Checks transactions that append to lists in several keys (as Jepsen's Elle does). Mod revisions order the versions
- * of each key. Dependencies between transactions result from their reads and appends, and from real time. If they form
- * a cycle, no serial order is possible.
+ * Checks transactions that append to lists in several keys (as Jepsen's Elle does). Mod revisions order the
+ * versions of each key. Dependencies between transactions result from their reads and appends, and from real
+ * time. If they form a cycle, no serial order is possible.
  *
  * @param operations Only transactions and ranges are checked. All must be on lists.
  * @throws {HistoryViolation} The message has the worst anomaly and its cycle.

@@ -1,7 +1,10 @@
 import type { Dependency, DependencyGraph, DependencyKind } from "./dependency-graph";
 import type { ListTransaction } from "./list-transactions";
 
-/** A class of dependency cycles, such as G0 or G2. The list of classes begins with the worst. Each is searched without and with real-time dependencies. */
+/**
+ * A class of dependency cycles, such as G0 or G2. The list of classes begins with the worst. Each is searched
+ * without and with real-time dependencies.
+ */
 export interface CycleClass {
   readonly name: string;
   readonly meaning: string;

@@ -2,9 +2,9 @@ import type { ListTransaction } from "./list-transactions";
 import type { VersionOrder } from "./version-orders";
 
 /**
- * The reason why a transaction comes before another (Adya's dependencies). "ww": the other one overwrote its version.
- * "wr": the other one read its version. "rw": the other one overwrote a version that it had read. "real time": it
- * returned before the other one was called.
+ * The reason why a transaction comes before another (Adya's dependencies). "ww": the other one overwrote its
+ * version. "wr": the other one read its version. "rw": the other one overwrote a version that it had read.
+ * "real time": it returned before the other one was called.
  */
 export type DependencyKind = "ww" | "wr" | "rw" | "real time";
 
@@ -71,7 +71,10 @@ function readDependencies(reader: ListTransaction, orders: ReadonlyMap<string, V
   });
 }
 
-/** Returns the transitive reduction of the real-time order: a transaction depends only on the latest transactions that had returned before its call. All other real-time dependencies follow from these. */
+/**
+ * Returns the transitive reduction of the real-time order: a transaction depends only on the latest
+ * transactions that had returned before its call. All other real-time dependencies follow from these.
+ */
 function realTimeDependencies(transactions: readonly ListTransaction[]): Dependency[] {
   const moments = transactions.flatMap((transaction) => {
     const { calledAt, returnedAt } = transaction.operation;

@@ -21,8 +21,8 @@ export interface ListTransaction {
 }
 
 /**
- * Returns the value of a list. Elements are named `transaction.number`, so those of one transaction have a common
- * prefix.
+ * Returns the value of a list. Elements are named `transaction.number`, so those of one transaction have a
+ * common prefix.
  */
 export function formatList(elements: readonly string[]): string {
   return elements.join(",");
@@ -33,8 +33,8 @@ export function parseList(text: string): readonly string[] {
 }
 
 /**
- * Converts operations to list transactions. A transaction reads keys and writes longer lists, on condition that its
- * reads were still current. Otherwise it only reads.
+ * Converts operations to list transactions. A transaction reads keys and writes longer lists, on condition
+ * that its reads were still current. Otherwise it only reads.
  */
 export function listTransactions(operations: readonly Operation[]): ListTransaction[] {
   return operations.flatMap((operation, index): ListTransaction[] => {

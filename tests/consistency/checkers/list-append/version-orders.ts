@@ -13,11 +13,11 @@ export interface VersionOrder {
 }
 
 /**
- * Orders the versions of each key by their mod revisions, and checks that each list starts with all elements of the
- * one before.
+ * Orders the versions of each key by their mod revisions, and checks that each list starts with all elements
+ * of the one before.
  *
- * @returns The orders, as far as lists were read, and all anomalies: elements of refused transactions (G1a), lists
- *   with only a part of a transaction's elements (G1b), and lists that contradict each other.
+ * @returns The orders, as far as lists were read, and all anomalies: elements of refused transactions (G1a),
+ *   lists with only a part of a transaction's elements (G1b), and lists that contradict each other.
  */
 export function versionOrders(transactions: readonly ListTransaction[]): {
   readonly orders: ReadonlyMap<string, VersionOrder>;

@@ -3,7 +3,11 @@ import { CallError, type EtcdClient } from "../../../harness/etcd-client";
 
 const COMPACT_REVISION_KEY = Buffer.from("compact_rev_key");
 
-/** Compacts as a Kubernetes API server does every five minutes. The servers elect one by a transaction, which compacts up to the revision of the previous round (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go). */
+/**
+ * Compacts as a Kubernetes API server does every five minutes. The servers elect one by a transaction, which
+ * compacts up to the revision of the previous round (kubernetes:
+ * staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
+ */
 export class Compactor {
   readonly #client: EtcdClient;
   #version = 0;

@@ -30,8 +30,9 @@ export function prefixEnd(prefix: string): string {
 }
 
 /**
- * The storage layer of an API server. It sends the same requests as kube-apiserver and checks the responses as strictly
- * (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/store.go; etcd: client/v3/kubernetes/client.go).
+ * The storage layer of an API server. It sends the same requests as kube-apiserver and checks the responses
+ * as strictly (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/store.go; etcd:
+ * client/v3/kubernetes/client.go).
  */
 export class ObjectStore {
   readonly #client: EtcdClient;
@@ -45,7 +46,11 @@ export class ObjectStore {
     return kvs.map(toStoredObject)[0];
   }
 
-  /** Creates an object. @returns The revision; `undefined` if the object exists. */
+  /**
+   * Creates an object.
+   *
+   * @returns The revision; `undefined` if the object exists.
+   */
   async create(key: string, value: string, lease: Lease = 0): Promise<number | undefined> {
     const response = await this.#client.txn({
       compare: [unchanged(key, 0)],

@@ -21,8 +21,9 @@ export interface WatchCacheOptions {
 }
 
 /**
- * The watch cache of an API server for one kind of resource. It lists the objects, watches from the next revision, and
- * trusts progress notifications. `violations` has everything that would make the cache stale or an informer fail.
+ * The watch cache of an API server for one kind of resource. It lists the objects, watches from the next
+ * revision, and trusts progress notifications. `violations` has everything that would make the cache stale or
+ * an informer fail.
  */
 export class WatchCache {
   readonly violations: string[] = [];
@@ -77,7 +78,9 @@ export class WatchCache {
     return objects;
   }
 
-  /** A consistent read from the cache. It asks for progress every 100 ms until the cache covers `revision`. */
+  /**
+   * A consistent read from the cache. It asks for progress every 100 ms until the cache covers `revision`.
+   */
   async consistentAt(revision: number, withinMs: number): Promise<ReadonlyMap<string, StoredObject>> {
     await eventually(`the cache to reach revision ${revision}`, { withinMs, everyMs: 100 }, () => {
       if (this.#progressRevision >= revision) return true;

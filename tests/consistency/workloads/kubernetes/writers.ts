@@ -27,8 +27,8 @@ export function manifest(key: string, generation: number): string {
 }
 
 /**
- * Writers like controllers: they create, update and delete objects according to a watch cache. The cache may be stale,
- * so many guards fail, and the writer continues with the object from the failure branch.
+ * Writers like controllers: they create, update and delete objects according to a watch cache. The cache may
+ * be stale, so many guards fail, and the writer continues with the object from the failure branch.
  */
 export async function write(
   { store, caches }: ApiServer,

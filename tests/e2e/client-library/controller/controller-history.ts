@@ -54,9 +54,11 @@ function changeOf({ type, revision, keyValue }: WatchEvent): Change {
 /**
  * Finds forbidden writes of controllers:
  *
- * 1. a new pod while as many as declared at that revision exist. A surplus alone is allowed, because the declared
+ * 1. a new pod while as many as declared at that revision exist. A surplus alone is allowed, because the
+ *    declared
  * number may have been lowered;
- * 2. any write by a controller (`by` names it) that did not lead at that revision. The leader is the first candidate.
+ * 2. any write by a controller (`by` names it) that did not lead at that revision. The leader is the first
+ *    candidate.
  */
 export function violationsOf(changes: readonly Change[]): string[] {
   const store = new Map<string, Change>();

@@ -42,7 +42,10 @@ const RETRY_MS = 100;
 /** Longest wait until the informers show a write, in milliseconds. */
 const SEEN_MS = 5000;
 
-/** Keeps declared deployments true while it leads. Its informers run before that, so that it can start at once. */
+/**
+ * Keeps declared deployments true while it leads. Its informers run before that, so that it can start at
+ * once.
+ */
 export class Controller implements AsyncDisposable {
   readonly #deployments: Informer<Deployment>;
   readonly #pods: Informer<Pod>;
@@ -61,7 +64,11 @@ export class Controller implements AsyncDisposable {
     this.#statuses = client.informer(ranges.statuses, { decode: decodeStatus });
   }
 
-  /** Works until it loses the leadership or is stopped. @throws The error that ended an informer. */
+  /**
+   * Works until it loses the leadership or is stopped.
+   *
+   * @throws The error that ended an informer.
+   */
   async run(leadership: Lead, stop: AbortSignal): Promise<void> {
     const over = new AbortController();
     const signal = AbortSignal.any([stop, leadership.lost, over.signal]);
@@ -107,7 +114,8 @@ export class Controller implements AsyncDisposable {
         if (!(await this.#reconcile(name, leadership, signal))) return;
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
-        // The write may have happened or not. All writes are conditional, so a new check is right in both cases.
+        // The write may have happened or not. All writes are conditional, so a new check is right in both
+        // cases.
         this.dependencies.log(`${name}: ${error.code} ${error.message}`);
         this.#dirty.add(name);
         await pause(RETRY_MS);
@@ -118,7 +126,8 @@ export class Controller implements AsyncDisposable {
   /** @returns Whether it still leads. */
   async #reconcile(name: string, leadership: Lead, signal: AbortSignal): Promise<boolean> {
     for (const step of stepsFor(this.#observe(name), this.options.name)) {
-      if (!leadership.isHeld || signal.aborted) return false; // saves a refused write; the guard protects the store
+      // Saves a refused write; the guard protects the store.
+      if (!leadership.isHeld || signal.aborted) return false;
       const outcome = await this.#take(step, leadership, signal);
       if (outcome === "deposed") return false;
       if (outcome === "done") continue;

@@ -7,7 +7,9 @@ import { Controller } from "./controller";
 /** Seconds until another controller takes over from a dead one. */
 const TTL_SECONDS = 3;
 
-/** One of several controllers: `main.js --servers nats://127.0.0.1:4222 --cluster dev --name controller-a`. */
+/**
+ * One of several controllers: `main.js --servers nats://127.0.0.1:4222 --cluster dev --name controller-a`.
+ */
 async function main(): Promise<void> {
   const { servers, cluster, name } = parseArgs({
     options: {

@@ -47,7 +47,10 @@ export function deploymentOf(keyText: string): string {
   return keyText.split("/")[2] ?? "";
 }
 
-/** @throws {TypeError} The value is not a deployment. An informer reports this key and continues with the others. */
+/**
+ * @throws {TypeError} The value is not a deployment. An informer reports this key and continues with the
+ *   others.
+ */
 export function decodeDeployment(keyValue: KeyValue): Deployment {
   const { replicas, image } = fieldsOf(keyValue);
   const isCount = Number.isInteger(replicas) && Number(replicas) >= 0 && Number(replicas) <= REPLICAS_MAX;

@@ -27,8 +27,8 @@ export interface Step {
 }
 
 /**
- * Lists the steps from the present state to the declared one: removes surplus pods, replaces wrong ones, creates
- * missing ones, then updates the status. Empty if nothing is to do.
+ * Lists the steps from the present state to the declared one: removes surplus pods, replaces wrong ones,
+ * creates missing ones, then updates the status. Empty if nothing is to do.
  *
  * An unreadable declaration stays with all its pods, because its author did not mean to delete them.
  *
@@ -59,8 +59,8 @@ export function stepsFor(observed: Observed, by: string): Step[] {
     })),
     ...missing.map((key) => ({
       what: `create ${key}`,
-      // All later places must be free. So there are never too many pods, even while another controller removes surplus
-      // ones.
+      // All later places must be free. So there are never too many pods, even while another controller
+      // removes surplus ones.
       conditions: [declared, compare.missing(key), compare.version(podsFrom(name, replicas), "=", 0)],
       operation: operation.put(key, pod),
     })),

@@ -7,7 +7,10 @@ import { restoreDisk, injectFaults, type HealableFault } from "./healable-faults
 import { SupervisedMembers } from "./supervised-members";
 
 export interface HealingRoundOptions extends CommonRoundOptions {
-  /** The faults to inject. Each comes at least once, in this order. Then they are chosen at random until the time is over. */
+  /**
+   * The faults to inject. Each comes at least once, in this order. Then they are chosen at random until the
+   * time is over.
+   */
   readonly faults: readonly HealableFault[];
   readonly members: number;
   /** How many members get a fault at the same moment. */
@@ -21,7 +24,10 @@ const HEALED_WITHIN_MS = 120_000;
 const STUCK_AFTER_MS = 30_000;
 /** The successful calls of each load between two faults, so that each fault has new writes to lose. */
 const CALLS_BETWEEN_FAULTS = 20;
-/** The exit codes of a member that finds corruption or is replaced (docs/reference/formats.md). Code 71, a broken invariant, is never allowed. */
+/**
+ * The exit codes of a member that finds corruption or is replaced (docs/reference/formats.md). Code 71, a
+ * broken invariant, is never allowed.
+ */
 const ALLOWED_EXITS: readonly (number | null)[] = [69, 70, 73, 74, 75, 77];
 
 /** Runs one round in which disks and brokers fail under load, and no operator intervenes. */
@@ -83,7 +89,11 @@ function assignFaults(
   return new Map(names.map((name) => [name, pendingFaults.shift() ?? shuffled(prng, injuries)[0]!]));
 }
 
-/** Waits until the cluster is healthy. While a majority has its data, the cluster must heal itself. Otherwise it may wait, but must not change its membership meanwhile: once the members get their disks back, it is healthy again, and the checkers find every write. */
+/**
+ * Waits until the cluster is healthy. While a majority has its data, the cluster must heal itself. Otherwise
+ * it may wait, but must not change its membership meanwhile: once the members get their disks back, it is
+ * healthy again, and the checkers find every write.
+ */
 async function untilHealed(
   cluster: SupervisedMembers,
   victims: ReadonlyMap<string, HealableFault>,

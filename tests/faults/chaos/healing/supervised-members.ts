@@ -20,8 +20,8 @@ const HASH_MS = 15_000;
 const HEALING_FLAGS = ["--auto-heal", "--auto-heal-limit", "100"];
 
 /**
- * A cluster of `quorate member --auto-heal`. A process that ends is started again with the same command, as by Kubernetes. Nothing else
- * helps it.
+ * A cluster of `quorate member --auto-heal`. A process that ends is started again with the same command, as
+ * by Kubernetes. Nothing else helps it.
  */
 export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
   /** The exits that the test did not cause. */
@@ -119,7 +119,8 @@ export class SupervisedMembers implements AddressedCluster, AsyncDisposable {
   }
 
   /**
-   * Waits until every member is ready, is a voter of the original cluster, and has the same hash as the others.
+   * Waits until every member is ready, is a voter of the original cluster, and has the same hash as the
+   * others.
    *
    * @throws {NotInTimeError}
    */

@@ -9,7 +9,10 @@ const MONTH_MS = 30 * 24 * HOUR_MS;
 /** The sizes of clock jumps: some about as long as ticks, elections and leases, and some much longer. */
 const JUMPS_MS = [-MONTH_MS, -HOUR_MS, -30_000, -1500, -100, 100, 1500, 30_000, HOUR_MS, MONTH_MS];
 
-/** The file that sets a member's clock. It is outside the members' directories, because a fault may delete those. */
+/**
+ * The file that sets a member's clock. It is outside the members' directories, because a fault may delete
+ * those.
+ */
 function clockFileOf(membersDir: string, name: string): string {
   return join(dirname(membersDir), "clocks", name);
 }

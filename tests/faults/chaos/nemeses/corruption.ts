@@ -17,7 +17,10 @@ const STATUS_TIMEOUT_MS = 2000;
 /** The time for writes before the corruption, so that the log has entries to lose. */
 const WRITES_MS = 500;
 
-/** The kinds of corruption. A member recovers from them by itself, or, if only its state is corrupt, by `quorate member recover`. */
+/**
+ * The kinds of corruption. A member recovers from them by itself, or, if only its state is corrupt, by
+ * `quorate member recover`.
+ */
 const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a bit of its log": corruptData.logWalFlip,
   "a bit near the end of its log": corruptData.logWalFlipNearEnd,
@@ -40,8 +43,8 @@ export function corruption(context: NemesisContext): Nemesis {
     async start() {
       [victim] = await chooseVictims(context, randomPick(prng, ["one", "leader"] as const));
       await cluster.control("kill", victim!);
-      // The restart moves write-ahead logs into tables. Without it a corrupt log would take the member's identity, and
-      // the member would have to be replaced.
+      // The restart moves write-ahead logs into tables. Without it a corrupt log would take the member's
+      // identity, and the member would have to be replaced.
       await recoverMember(context, victim!);
       await pause(WRITES_MS);
       await cluster.control("kill", victim!);
@@ -71,7 +74,9 @@ function corruptFiles(corrupt: Corruption, memberDir: string): boolean {
   }
 }
 
-/** Starts a member until it has the leader's data, and runs the documented command if the member asks for it. */
+/**
+ * Starts a member until it has the leader's data, and runs the documented command if the member asks for it.
+ */
 export async function recoverMember({ cluster }: NemesisContext, name: string): Promise<void> {
   await cluster.control("start", name);
   await eventually(`${name} to be whole`, { withinMs: HEALED_WITHIN_MS }, async () => {

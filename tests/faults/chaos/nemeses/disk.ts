@@ -7,7 +7,8 @@ import { chooseVictims, type Nemesis, type NemesisContext, type FaultTarget } fr
 const RANDOM_STEPS = 1_000_000;
 
 /**
- * Ends members at the same moment and removes unsynced data from their disks. The kernel may have written a part of it.
+ * Ends members at the same moment and removes unsynced data from their disks. The kernel may have written a
+ * part of it.
  */
 export async function crashWithPowerLoss(context: NemesisContext, names: readonly string[]): Promise<string> {
   const { cluster, prng } = context;
@@ -52,7 +53,9 @@ export function diskFull(context: NemesisContext): Nemesis {
   return diskNemesis(context, "the disk is full", fillDisk);
 }
 
-/** The disks of all members report syncs that they didn't do, then the power fails. No store survives this. */
+/**
+ * The disks of all members report syncs that they didn't do, then the power fails. No store survives this.
+ */
 export function lyingDisks(context: NemesisContext): Nemesis {
   const { cluster } = context;
   const loss = powerLoss(context, "all");

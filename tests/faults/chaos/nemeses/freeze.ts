@@ -1,6 +1,9 @@
 import { chooseVictims, type Nemesis, type NemesisContext, type FaultTarget } from "../nemesis";
 
-/** Sends SIGSTOP, and SIGCONT at the end. Peers see a host that hangs; the process continues with its old state. */
+/**
+ * Sends SIGSTOP, and SIGCONT at the end. Peers see a host that hangs; the process continues with its old
+ * state.
+ */
 export function freeze(context: NemesisContext, target: FaultTarget): Nemesis {
   let names: readonly string[] = [];
   return {

@@ -69,8 +69,8 @@ export function nemesisOf(fault: Fault, context: NemesisContext): Nemesis {
 }
 
 /**
- * Faults that can be healed only while the other members are sound. They start first and end last, and the next one
- * waits until the former victim has recovered.
+ * Faults that can be healed only while the other members are sound. They start first and end last, and the
+ * next one waits until the former victim has recovered.
  */
 export const HEALED_LAST: ReadonlySet<Fault> = new Set<Fault>([
   "corruption",

@@ -13,10 +13,16 @@ const ENTRIES_MISSED = 400;
 const ENTRIES_WRITTEN = 20;
 const SNAPSHOT_WITHIN_MS = 60_000;
 
-/** A flag of every raft-node. The value is so low that a member needs a snapshot after a few seconds offline. */
+/**
+ * A flag of every raft-node. The value is so low that a member needs a snapshot after a few seconds offline.
+ */
 export const LOG_KEEP_ENTRIES = 200;
 
-/** Pauses a minority while the others acknowledge writes. Then one of the others loses its unsynced data, and restarts while only the minority runs. The two are a majority, so one of them must have every acknowledged write. This sequence caused a split brain in NATS JetStream. */
+/**
+ * Pauses a minority while the others acknowledge writes. Then one of the others loses its unsynced data, and
+ * restarts while only the minority runs. The two are a majority, so one of them must have every acknowledged
+ * write. This sequence caused a split brain in NATS JetStream.
+ */
 export function minorityWakes(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let names: readonly string[] = [];
@@ -46,7 +52,9 @@ export function minorityWakes(context: NemesisContext): Nemesis {
   };
 }
 
-/** Isolates a member until the others have compacted the entries that it misses, so that it needs a snapshot. */
+/**
+ * Isolates a member until the others have compacted the entries that it misses, so that it needs a snapshot.
+ */
 export function blackholeUntilSnapshot(context: NemesisContext): Nemesis {
   const { cluster, prng } = context;
   let name = "";

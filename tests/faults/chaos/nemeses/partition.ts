@@ -4,8 +4,8 @@ import type { TcpLink } from "../../../harness/tcp-link";
 import { leaderOrAnyMember, type Nemesis, type NemesisContext } from "../nemesis";
 
 /**
- * The links to break: those of a member or of the leader, one route (both ends can still reach others), all of a
- * broker, or only the direct connections past the brokers.
+ * The links to break: those of a member or of the leader, one route (both ends can still reach others), all
+ * of a broker, or only the direct connections past the brokers.
  */
 export type PartitionTarget = "member" | "leader" | "route" | "broker" | "gateway" | "direct";
 

@@ -9,7 +9,11 @@ import { errorShape, shapeOf } from "./shape";
 export interface AsyncFuzzTarget {
   /** As for a `FuzzTarget`. */
   readonly name: string;
-  /** Rejects only with the declared errors. @returns A value, or a text that is equal only for inputs that were treated alike. */
+  /**
+   * Rejects only with the declared errors.
+   *
+   * @returns A value, or a text that is equal only for inputs that were treated alike.
+   */
   decode(input: Uint8Array): Promise<unknown>;
   readonly declares: readonly ErrorClass[];
   seeds(): Promise<readonly Uint8Array[]>;
@@ -23,12 +27,17 @@ const only = process.env["FUZZ_TARGET"];
 const POOL_MAX = 2000;
 /** What the heap may grow by during a run, with the pool of inputs. */
 const GROWTH_BYTES_MAX = 256 * 1024 * 1024;
-/** The processor time for each byte of a large input. It is spread over many turns of the event loop, so others aren't blocked. */
+/**
+ * The processor time for each byte of a large input. It is spread over many turns of the event loop, so
+ * others aren't blocked.
+ */
 const US_PER_BYTE = 10;
 /** Repeated measurements of a slow input. The smallest one counts. */
 const LOOKS = 5;
 
-/** Declares a test for each target: it throws only the declared errors, blocks nobody, and keeps no memory. */
+/**
+ * Declares a test for each target: it throws only the declared errors, blocks nobody, and keeps no memory.
+ */
 export function asyncFuzzGroup(group: string, targets: readonly AsyncFuzzTarget[]): void {
   const chosen = targets.filter(({ name }) => only === undefined || name === only);
   describe(`${group} parsers`, () => {
@@ -68,7 +77,10 @@ async function fuzz(target: AsyncFuzzTarget): Promise<{ executions: number; shap
   return { executions, shapes: shapes.size };
 }
 
-/** @returns The shape of the result. @throws The target broke a promise. The input is kept. */
+/**
+ * @returns The shape of the result.
+ * @throws The target broke a promise. The input is kept.
+ */
 async function judged(target: AsyncFuzzTarget, input: Uint8Array): Promise<string> {
   const fail = (why: string): never => {
     throw new Error(`${target.name} ${why}\n  kept in ${keepFailed(target.name, input)}`);

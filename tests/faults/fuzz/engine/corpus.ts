@@ -21,7 +21,11 @@ export function corpusOf(name: string): readonly CorpusInput[] {
     .map((file) => ({ name: file, input: new Uint8Array(readFileSync(join(directory, file))) }));
 }
 
-/** Saves `input`. @returns The path of its file, relative to the repository. */
+/**
+ * Saves `input`.
+ *
+ * @returns The path of its file, relative to the repository.
+ */
 export function keepFailed(name: string, input: Uint8Array): string {
   const hash = createHash("sha256").update(input).digest("hex").slice(0, 12);
   const file = join("tests/faults/fuzz/corpus", name, `failed-${hash}`);

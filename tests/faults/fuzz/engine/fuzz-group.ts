@@ -3,13 +3,19 @@ import { corpusOf, keepFailed } from "./corpus";
 import { fuzz, type FuzzFailure } from "./fuzzer";
 import { judge } from "./judge";
 
-/** Seconds of processor time for all targets of one group together. A short default, because each run has another seed. */
+/**
+ * Seconds of processor time for all targets of one group together. A short default, because each run has
+ * another seed.
+ */
 const groupSeconds = Number(process.env["FUZZ_SECONDS"] ?? 15);
 const seed = Number(process.env["FUZZ_SEED"] ?? Date.now() % 1_000_000);
 /** The only target to run. `undefined`: all targets. */
 const only = process.env["FUZZ_TARGET"];
 
-/** Declares the tests of a group of decoders: old failures stay fixed, and some seconds of fuzzing find no new one. */
+/**
+ * Declares the tests of a group of decoders: old failures stay fixed, and some seconds of fuzzing find no new
+ * one.
+ */
 export function fuzzGroup(group: string, targets: readonly FuzzTarget[]): void {
   const chosen = targets.filter(({ name }) => only === undefined || name === only);
   describe(`${group} decoders`, () => {
@@ -38,7 +44,8 @@ export function fuzzGroup(group: string, targets: readonly FuzzTarget[]): void {
         );
         if (failures.length > 0)
           throw new Error(failures.map((failed) => explain(target, failed)).join("\n\n"));
-        expect(executions).toBeGreaterThan(20 + target.seeds().length); // with fewer inputs the test would prove nothing
+        // With fewer inputs the test would prove nothing.
+        expect(executions).toBeGreaterThan(20 + target.seeds().length);
       },
       5 * forMs + 60_000,
     );

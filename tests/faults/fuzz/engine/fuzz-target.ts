@@ -10,7 +10,8 @@ export interface FuzzTarget<Value = unknown> {
   decode(input: Uint8Array): Value;
   readonly declares: readonly ErrorClass[];
   /**
-   * The encoder, if there is one. Its bytes must decode to an equal value. `undefined`: this value is never encoded.
+   * The encoder, if there is one. Its bytes must decode to an equal value. `undefined`: this value is never
+   * encoded.
    */
   encode?(value: Value): Uint8Array | undefined;
   /** Whether the input is a protobuf message, which must skip unknown fields. */

@@ -6,7 +6,10 @@ import { mutated } from "./mutator";
 
 export interface FuzzRun {
   readonly seed: number;
-  /** Milliseconds of processor time after which no new input is tried. A busy machine tries as many inputs as an idle one. */
+  /**
+   * Milliseconds of processor time after which no new input is tried. A busy machine tries as many inputs as
+   * an idle one.
+   */
   readonly forMs: number;
   /** More inputs to start with: the corpus. */
   readonly corpus: readonly Uint8Array[];

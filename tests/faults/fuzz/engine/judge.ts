@@ -6,8 +6,8 @@ import { errorShape, exactText, shapeOf } from "./shape";
 /** A longer decoding would block the process. CPU time of a core, so that other processes don't count. */
 export const STALL_MS = 50;
 /**
- * The time for each byte of a large input. Only work that grows faster than the input breaks this limit, even on a slow
- * core.
+ * The time for each byte of a large input. Only work that grows faster than the input breaks this limit, even
+ * on a slow core.
  */
 const STALL_US_PER_BYTE = 3;
 const EXTERNAL_SLACK_BYTES = 64 * 1024;

@@ -4,7 +4,8 @@ import { concatBytes } from "@quorate/base";
 const MS_MAX = 5_000;
 
 /**
- * Makes a failing `input` smaller: removes parts, from halves down to single bytes, then replaces the rest by zeroes.
+ * Makes a failing `input` smaller: removes parts, from halves down to single bytes, then replaces the rest by
+ * zeroes.
  *
  * @param attemptsMax The most calls of `fails`.
  */

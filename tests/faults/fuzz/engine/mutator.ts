@@ -1,7 +1,8 @@
 import { concatBytes, EMPTY_BYTES, randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 
 /**
- * Longer inputs are cut. A few may have {@link LARGE_BYTES_MAX}, to find work that grows with the square of the size.
+ * Longer inputs are cut. A few may have {@link LARGE_BYTES_MAX}, to find work that grows with the square of
+ * the size.
  */
 const BYTES_MAX = 4096;
 const LARGE_BYTES_MAX = 128 * 1024;

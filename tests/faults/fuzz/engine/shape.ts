@@ -2,8 +2,9 @@ const DEPTH_MAX = 6;
 const ITEMS_MAX = 4;
 
 /**
- * Describes `value` without its exact content: its fields, and which are empty, small or large. A new shape means that
- * the input took a new path through the decoder. This replaces the coverage that a compiler would count.
+ * Describes `value` without its exact content: its fields, and which are empty, small or large. A new shape
+ * means that the input took a new path through the decoder. This replaces the coverage that a compiler would
+ * count.
  */
 export function shapeOf(value: unknown, depth = 0): string {
   if (value === null || value === undefined || typeof value === "boolean") return String(value);
@@ -22,14 +23,20 @@ export function shapeOf(value: unknown, depth = 0): string {
   return `{${fields.map(([name, field]) => `${name.slice(0, 12)}=${shapeOf(field, depth + 1)}`).join()}}`;
 }
 
-/** The name and text of an error without numbers, up to the first quotation. This usually identifies its source. */
+/**
+ * The name and text of an error without numbers, up to the first quotation. This usually identifies its
+ * source.
+ */
 export function errorShape(error: unknown): string {
   if (!(error instanceof Error)) return `thrown ${typeof error}`;
   const text = error.message.replace(/["'][^]*/, "_").replace(/[\d.]+/g, "#");
   return `${error.name}: ${text.slice(0, 120)}`;
 }
 
-/** `value` as text. Equal values have equal texts, whatever the order of their fields and the class of their bytes. */
+/**
+ * `value` as text. Equal values have equal texts, whatever the order of their fields and the class of their
+ * bytes.
+ */
 export function exactText(value: unknown): string {
   return JSON.stringify(value, function (this: Record<string, unknown>, name: string, json: unknown) {
     const field = this[name]; // before `toJSON`, which a Buffer has

@@ -50,7 +50,8 @@ const KEYS = ["", "\0", "hostile/a", "hostile/b", "hostile/c", "\u00ff", "hostil
 );
 
 /**
- * A body for a request of `type`. Half of the bodies are plausible. None touches the keys of the well-behaved client.
+ * A body for a request of `type`. Half of the bodies are plausible. None touches the keys of the well-behaved
+ * client.
  */
 export function bodyOf(type: string, prng: Prng): Uint8Array {
   const number = (): number | Long => randomPick(prng, NUMBERS);
@@ -127,7 +128,9 @@ export function watchMessages(prng: Prng): Uint8Array[] {
   });
 }
 
-/** @param chance The probability of corruption. A corrupt put or deletion may hit any key, so these are rare. */
+/**
+ * @param chance The probability of corruption. A corrupt put or deletion may hit any key, so these are rare.
+ */
 export function broken(message: Uint8Array, prng: Prng, chance: number): Uint8Array {
   if (!randomChance(prng, chance)) return message;
   return mutated(message, prng, { dictionary: [], pick: () => message });

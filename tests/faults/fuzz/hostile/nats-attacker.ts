@@ -20,7 +20,11 @@ export class NatsAttacker implements AsyncDisposable {
     return new NatsAttacker(await connect({ servers: url, name: "attacker" }), prng);
   }
 
-  /** Subscribes to `subject`. @returns The received messages; the list grows. */
+  /**
+   * Subscribes to `subject`.
+   *
+   * @returns The received messages; the list grows.
+   */
   listen(subject: string): readonly string[] {
     const heard: string[] = [];
     this.#connection.subscribe(subject, { callback: (_, message) => void heard.push(message.string()) });

@@ -23,7 +23,8 @@ export function mostly<T>(prng: Prng, usual: T, odd: readonly T[], chance = 0.15
 /**
  * Sends a session with a few mutations, in pieces of any size.
  *
- * @param served Resolves when the server has served another client. By then it has probably read the session, however slow the machine is.
+ * @param served Resolves when the server has served another client. By then it has probably read the session,
+ *   however slow the machine is.
  * @returns The beginning of the server's responses.
  */
 export async function play(

@@ -12,7 +12,10 @@ import { exactText } from "../engine/shape";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 import { samplesOf } from "./message-sample";
 
-/** Requests with every kind of field that the HTTP API maps: nested, repeated, enums, oneofs, 64 bits and bytes. */
+/**
+ * Requests with every kind of field that the HTTP API maps: nested, repeated, enums, oneofs, 64 bits and
+ * bytes.
+ */
 const TYPES = ["TxnRequest", "RangeRequest", "WatchRequest", "LeaseGrantRequest", "AlarmRequest"].map(
   (name) => `etcdserverpb.${name}`,
 );

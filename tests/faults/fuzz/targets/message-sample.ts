@@ -5,8 +5,8 @@ import { findMessageType } from "@quorate/protocol";
 const DEPTH_MAX = 3;
 
 /**
- * Encodings of the message `type` in which every field has a value. There is one for each member of a oneof, because a
- * decoder keeps only the last. The empty message is included.
+ * Encodings of the message `type` in which every field has a value. There is one for each member of a oneof,
+ * because a decoder keeps only the last. The empty message is included.
  *
  * @param type Full name: `etcdserverpb.TxnRequest`.
  */
@@ -22,7 +22,9 @@ export function samplesOf(type: string): readonly Uint8Array[] {
   ).concat(new Uint8Array(0));
 }
 
-/** The size of the largest oneof in the messages of its fields. `TxnRequest` has none, but its operations do. */
+/**
+ * The size of the largest oneof in the messages of its fields. `TxnRequest` has none, but its operations do.
+ */
 function nestedVariants(message: Type): number {
   return Math.max(
     1,

@@ -21,7 +21,10 @@ function request<Value>(
 
 const subjects = new wire.Subjects(protocol.parseClusterName("dev"));
 
-/** Requests that any client can send to a gateway over gRPC or NATS, and answers that the client library reads. */
+/**
+ * Requests that any client can send to a gateway over gRPC or NATS, and answers that the client library
+ * reads.
+ */
 export const requestsTargets: readonly FuzzTarget[] = [
   request("etcdserverpb.RangeRequest", wire.decodeRangeRequest),
   request("etcdserverpb.PutRequest", wire.decodePutRequest),

@@ -48,7 +48,10 @@ const identity = {
 };
 const configuration = { incoming: [1n, 2n] as MemberId[], outgoing: [3n] as MemberId[], learners: [] };
 
-/** Gives half of the inputs, chosen by their first byte, a valid checksum. Random mutations would never pass it. */
+/**
+ * Gives half of the inputs, chosen by their first byte, a valid checksum. Random mutations would never pass
+ * it.
+ */
 function logRow<Value>(
   name: string,
   key: Uint8Array,

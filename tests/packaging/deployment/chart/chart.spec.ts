@@ -35,7 +35,9 @@ const BACKUPS: Mapping = {
   settings: { "full-schedule": "0 3 * * *", "keep-last": "10" },
 };
 
-/** Values that switch everything on. Together with the defaults they render every branch of every template. */
+/**
+ * Values that switch everything on. Together with the defaults they render every branch of every template.
+ */
 const SECURE: Mapping = {
   tls: { client: { secretName: "client-certificate" }, peer: { secretName: "peer-certificate" } },
   members: { settings: { "quota-backend-bytes": "4294967296", "auto-compaction-retention": "1h" } },
@@ -432,7 +434,8 @@ describe("the backup agents of the chart", () => {
       "backups",
     );
     expect(Object.keys(agent).filter((field) => field.endsWith("Probe"))).toEqual([]);
-    // This agent crashes at its first start. At its second it stops the container, as the kubelet would. `node` is the pause.
+    // This agent crashes at its first start. At its second it stops the container, as the kubelet would.
+    // `node` is the pause.
     await using directory = await temporaryDirectory("agent");
     const programs = {
       "backup-agent":

@@ -10,7 +10,9 @@ export class ChartFailure extends Error {
 type Dictionary = Readonly<Record<string, unknown>>;
 type TemplateFunction = (...args: readonly unknown[]) => unknown;
 
-/** The functions of Go and Helm that the chart uses, with their original meaning. The renderer adds `include`. */
+/**
+ * The functions of Go and Helm that the chart uses, with their original meaning. The renderer adds `include`.
+ */
 export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   and: (...args) => args.find((arg) => !isTrue(arg)) ?? args.at(-1),
   or: (...args) => args.find(isTrue) ?? args.at(-1),

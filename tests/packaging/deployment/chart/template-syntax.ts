@@ -38,8 +38,8 @@ interface Piece {
 }
 
 /**
- * Parses the part of Go's template language that the chart uses. It refuses everything else, so that no text gets a
- * wrong meaning.
+ * Parses the part of Go's template language that the chart uses. It refuses everything else, so that no text
+ * gets a wrong meaning.
  *
  * @throws {Error} The text can't be parsed; the message names the file.
  */

@@ -33,7 +33,8 @@ export class ClusterApi {
     const { requestTimeoutMs } = this.options;
     const { homeMember } = this.directory;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
-    // Many clients don't ask for a linearizable list. Then the leader is tried first, because it knows every change that it has acknowledged.
+    // Many clients don't ask for a linearizable list. Then the leader is tried first, because it knows every
+    // change that it has acknowledged.
     const others = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
       (member) => member !== homeMember,
     );

@@ -21,7 +21,10 @@ import { memberMessages, type MemberListOptions } from "./cluster-api";
 export interface MembershipApiOptions extends MemberListOptions {
   /** The most learners that a cluster may have. */
   readonly maxLearners: number;
-  /** If false, members can be added and removed even if the cluster would lose quorum, as in etcd. A learner must always have caught up before it is promoted. */
+  /**
+   * If false, members can be added and removed even if the cluster would lose quorum, as in etcd. A learner
+   * must always have caught up before it is promoted.
+   */
   readonly strictReconfigCheck: boolean;
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
@@ -45,7 +48,10 @@ export class MembershipApi {
     private readonly randomId: () => bigint,
   ) {}
 
-  /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
+  /**
+   * The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as
+   * random.
+   */
   readonly memberAdd: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
@@ -166,9 +172,9 @@ function toMemberId(id: WireInt64): MemberId {
 }
 
 /**
- * Validates the peer URLs of a new member. As in etcd they are `http://HOST:PORT` or `https://HOST:PORT` without a path, or a
- * Unix socket. The address of a broker is allowed too, since members without peer URLs report it. Nothing connects to these
- * URLs.
+ * Validates the peer URLs of a new member. As in etcd they are `http://HOST:PORT` or `https://HOST:PORT`
+ * without a path, or a Unix socket. The address of a broker is allowed too, since members without peer URLs
+ * report it. Nothing connects to these URLs.
  *
  * @returns The URLs sorted as in etcd, or `undefined` if one is invalid.
  */

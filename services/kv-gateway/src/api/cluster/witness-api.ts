@@ -8,7 +8,10 @@ import type { ApiCalls } from "../api-calls";
 
 const { SetWitnessRequest } = quorate.api.v1;
 
-/** The timeout for a change of the witness. It is longer than the leader's test of the witness store may take. The usual request timeout would be too short for a distant store. */
+/**
+ * The timeout for a change of the witness. It is longer than the leader's test of the witness store may take.
+ * The usual request timeout would be too short for a distant store.
+ */
 const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 
 /** Passes changes of the witness to the leader. */

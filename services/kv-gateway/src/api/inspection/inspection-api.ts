@@ -55,7 +55,10 @@ export interface InspectionApiDependencies {
 }
 
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
-/** A member that takes longer to respond counts as down. The web UI polls twice a second, and so shows a failure within two seconds. */
+/**
+ * A member that takes longer to respond counts as down. The web UI polls twice a second, and so shows a
+ * failure within two seconds.
+ */
 const MEMBER_TIMEOUT_MS = 1000;
 const QUEUE_COUNT_TIMEOUT_MS = 5000;
 const QUEUE_FAILURES_MAX = 12;
@@ -74,14 +77,20 @@ export class InspectionApi {
   /** The overview that is being collected. Callers that arrive meanwhile share it. */
   #pendingOverview: Promise<Overview> | undefined;
 
-  /** The last known broker. The transport forgets its broker when the connection is lost, which is when an overview must name it. */
+  /**
+   * The last known broker. The transport forgets its broker when the connection is lost, which is when an
+   * overview must name it.
+   */
   #broker: BrokerFacts | undefined;
 
   constructor(private readonly dependencies: InspectionApiDependencies) {
     this.#broker = dependencies.transport.broker?.();
   }
 
-  /** Returns the cluster overview. It works without a quorum, when it is needed most. The last known users and roles apply then. */
+  /**
+   * Returns the cluster overview. It works without a quorum, when it is needed most. The last known users and
+   * roles apply then.
+   */
   readonly overview: ApiMethod = (request, { caller }, done) => {
     if (!checkDecodable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
@@ -94,7 +103,10 @@ export class InspectionApi {
     return undefined;
   };
 
-  /** Returns the cluster's events. Like the overview, it works without a quorum, and hides details from users without the role root. */
+  /**
+   * Returns the cluster's events. Like the overview, it works without a quorum, and hides details from users
+   * without the role root.
+   */
   readonly events: ApiMethod = (request, { caller }, done) => {
     if (!checkDecodable(EventsRequest, request, done)) return undefined;
     const { users, wallClock } = this.dependencies;
@@ -159,7 +171,10 @@ export class InspectionApi {
     });
   }
 
-  /** Queries a member for the job counts of the work queues. The last counts are kept through a short failure, because a gap would reset the timers of alerts. */
+  /**
+   * Queries a member for the job counts of the work queues. The last counts are kept through a short failure,
+   * because a gap would reset the timers of alerts.
+   */
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>

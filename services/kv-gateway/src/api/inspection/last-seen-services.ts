@@ -15,14 +15,20 @@ import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports } from "./status-reports";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
-/** After how long without a report each kind of service counts as unresponsive. The order of the keys is that of the service list. An idle gateway reports every ten seconds, and so does its broker through it. */
+/**
+ * After how long without a report each kind of service counts as unresponsive. The order of the keys is that
+ * of the service list. An idle gateway reports every ten seconds, and so does its broker through it.
+ */
 const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
   gateway: 13_000,
   "fan-out": 5000,
   broker: 13_000,
   "backup agent": 5000,
 };
-/** An unresponsive service without presence reports leaves the list after this time, because it may have been stopped on purpose. */
+/**
+ * An unresponsive service without presence reports leaves the list after this time, because it may have been
+ * stopped on purpose.
+ */
 const FORGET_MS = 10 * 60_000;
 const REMEMBERED_MAX = 256;
 const ENDED_REPORTS_MAX = 16;
@@ -38,7 +44,10 @@ interface SeenService {
   readonly isEmbeddedBroker?: boolean;
 }
 
-/** Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time when it was last seen. */
+/**
+ * Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time
+ * when it was last seen.
+ */
 export class LastSeenServices {
   #services = new Map<string, SeenService>();
   #unresponsiveSince = new Map<string, number>();
@@ -57,7 +66,10 @@ export class LastSeenServices {
     }));
   }
 
-  /** Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase the charts that explain it. */
+  /**
+   * Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase
+   * the charts that explain it.
+   */
   activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
     const current = parseNewestReports("gateway", statusReports);
     const reports = new Map(
@@ -80,7 +92,9 @@ export class LastSeenServices {
     return mergeActivity([...current, ...aged]);
   }
 
-  /** Returns the services that appear in the status reports, and those that have recently become unresponsive. */
+  /**
+   * Returns the services that appear in the status reports, and those that have recently become unresponsive.
+   */
   services(
     reports: readonly StatusReportWithAge[],
     members: readonly MemberOverview[],
@@ -107,7 +121,8 @@ export class LastSeenServices {
       const hasStopped = missing.includes(seen) || (service.kind !== "gateway" && time - at > 1000);
       const isUnresponsive =
         time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
-      // A broker is reported only by the services that use it. So nothing shows whether an unused broker is down.
+      // A broker is reported only by the services that use it. So nothing shows whether an unused broker is
+      // down.
       if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && down.has(service.name)))
         return { ...service, work: "used by no service" };
       return isUnresponsive ? { ...service, work: "", silentSince: at } : service;
@@ -126,7 +141,10 @@ export class LastSeenServices {
   }
 }
 
-/** Returns a broker's display name. The broker of a member has the member's name plus a suffix, which is removed. */
+/**
+ * Returns a broker's display name. The broker of a member has the member's name plus a suffix, which is
+ * removed.
+ */
 export function brokerDisplayName(name: string): string {
   return name.replace(/-private$/, "");
 }
@@ -148,7 +166,10 @@ function toServiceOverview({
   };
 }
 
-/** Whether a presence report is about this service. The process may be unknown: the active backup agent reports only the names of the others. */
+/**
+ * Whether a presence report is about this service. The process may be unknown: the active backup agent
+ * reports only the names of the others.
+ */
 function describes(presence: Presence, { service, process }: SeenService): boolean {
   return (
     presence.kind === service.kind &&
@@ -233,7 +254,10 @@ function listReportedServices(
   ];
 }
 
-/** A member's services reach their broker at an internal port. Only the member's gateway knows the address for applications. */
+/**
+ * A member's services reach their broker at an internal port. Only the member's gateway knows the address for
+ * applications.
+ */
 function applicationAddressOf(
   { name, address }: BrokerFacts,
   gateways: readonly StatusReports["gateway"][],
@@ -244,7 +268,10 @@ function applicationAddressOf(
   return mayBeInternal ? undefined : address;
 }
 
-/** Whether `next` is a restart of `old`. A restarted process has a new id, and its old status report is kept for a while. */
+/**
+ * Whether `next` is a restart of `old`. A restarted process has a new id, and its old status report is kept
+ * for a while.
+ */
 function isSuccessor(next: SeenService, old: SeenService): boolean {
   const isLate = next.lastSeenAt - old.lastSeenAt > UNRESPONSIVE_AFTER_MS[old.service.kind];
   return (
@@ -253,7 +280,10 @@ function isSuccessor(next: SeenService, old: SeenService): boolean {
   );
 }
 
-/** Returns a key that identifies a service. That of a broker has no address, because its users may know it by different addresses. */
+/**
+ * Returns a key that identifies a service. That of a broker has no address, because its users may know it by
+ * different addresses.
+ */
 function serviceKey({ kind, name, address }: ServiceOverview): string {
   return [kind, name, kind === "gateway" || kind === "fan-out" ? address : ""].join();
 }
@@ -262,7 +292,10 @@ function formatCount(count: number, noun: string): string {
   return `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** Joins URLs, and replaces wildcard addresses such as 0.0.0.0 with the host name, without which they say nothing. */
+/**
+ * Joins URLs, and replaces wildcard addresses such as 0.0.0.0 with the host name, without which they say
+ * nothing.
+ */
 function formatUrlsWithHost(urls: readonly string[], host: string): string {
   return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, () => host);
 }

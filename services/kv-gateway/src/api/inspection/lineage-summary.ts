@@ -2,7 +2,10 @@ import { hexId } from "@quorate/base";
 import type { LineageFacts } from "@quorate/inspection";
 import type { LeaderNotice } from "@quorate/wire";
 
-/** Summarizes a lineage for the overview: its identity, and the cluster that it was restored or recovered from. */
+/**
+ * Summarizes a lineage for the overview: its identity, and the cluster that it was restored or recovered
+ * from.
+ */
 export function summarizeLineage(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
   if (lineage === undefined) return undefined;
   const { mark, origin, restoredIndex, ancestors } = lineage;

@@ -30,7 +30,10 @@ export class QueueSampler {
   };
 }
 
-/** Adds the age of a queue's oldest waiting job. A delayed job waits from its due time on, even if no worker is there to make it ready. */
+/**
+ * Adds the age of a queue's oldest waiting job. A delayed job waits from its due time on, even if no worker
+ * is there to make it ready.
+ */
 export function withAge(
   { readyRevision, dueTime = Infinity, ...jobs }: CountedQueue,
   times: readonly RevisionTime[],

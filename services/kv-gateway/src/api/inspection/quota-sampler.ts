@@ -10,9 +10,14 @@ import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 
 const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 
-/** The pause after a sample, for each page of quotas that it read. This keeps the load on the members the same, however many quotas exist. */
+/**
+ * The pause after a sample, for each page of quotas that it read. This keeps the load on the members the
+ * same, however many quotas exist.
+ */
 const PAGE_PAUSE_MS = 1000;
-/** While there are no quotas and no change of quotas is seen, a sample is taken only once in this many pauses. */
+/**
+ * While there are no quotas and no change of quotas is seen, a sample is taken only once in this many pauses.
+ */
 const IDLE_PAUSES = 30;
 const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
 

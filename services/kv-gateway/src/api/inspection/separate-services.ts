@@ -1,4 +1,6 @@
-// No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its presence, and this file decides which of the unresponsive ones an operator should still be warned about. All times are ages, so no clocks are compared.
+// No list says which gateways, fan-outs and agents a cluster should have. So the members remember each
+// process that has reported its presence, and this file decides which of the unresponsive ones an operator
+// should still be warned about. All times are ages, so no clocks are compared.
 import {
   PRESENCE_INTERVAL_MS,
   type BackupRecency,
@@ -12,7 +14,10 @@ import { parseNewestReports, newestReports } from "./status-reports";
 export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
-/** How long a dead process is still reported after one with another name has started. The new one may be its replacement, as in a Deployment, or an addition. */
+/**
+ * How long a dead process is still reported after one with another name has started. The new one may be its
+ * replacement, as in a Deployment, or an addition.
+ */
 const REPLACED_MS = 10 * 60_000;
 /** Unrelated processes share these names. */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
@@ -26,7 +31,8 @@ export class SeparateServices {
   readonly dead: readonly Presence[];
 
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
-    // The last two status reports of a service may have the same age, so the age alone can't show that it has stopped.
+    // The last two status reports of a service may have the same age, so the age alone can't show that it has
+    // stopped.
     const stopped = new Set(
       reports
         .filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped)
@@ -41,7 +47,10 @@ export class SeparateServices {
     this.dead = findUnreplaced(this.all);
   }
 
-  /** The status reports without those of services that have exited. The members keep these for a while, but they are stale. */
+  /**
+   * The status reports without those of services that have exited. The members keep these for a while, but
+   * they are stale.
+   */
   get currentReports(): StatusReportWithAge[] {
     return this.reports.filter((report) => {
       if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
@@ -66,7 +75,10 @@ export class SeparateServices {
     };
   }
 
-  /** Returns the credentials of the services. That of a dead service is included only if it had expired when the service stopped reporting, because that is the likely cause. */
+  /**
+   * Returns the credentials of the services. That of a dead service is included only if it had expired when
+   * the service stopped reporting, because that is the likely cause.
+   */
   credentials(time: number): OwnedCredential[] {
     return [...this.running, ...this.dead].flatMap((each) =>
       each.credentials
@@ -84,7 +96,10 @@ function isRunning({ hasStopped, ageMs }: Presence): boolean {
   return !hasStopped && ageMs <= UNRESPONSIVE_AFTER_MS;
 }
 
-/** Returns the dead services that haven't been replaced. Each start replaces one earlier exit. The likeliest pairs are matched first, so that the restart of one service doesn't hide the death of another. */
+/**
+ * Returns the dead services that haven't been replaced. Each start replaces one earlier exit. The likeliest
+ * pairs are matched first, so that the restart of one service doesn't hide the death of another.
+ */
 function findUnreplaced(all: readonly Presence[]): Presence[] {
   const startAge = ({ ageMs, uptimeMs }: Presence): number => ageMs + uptimeMs;
   // `all` is sorted so that the most recent exit comes first.

@@ -1,4 +1,6 @@
-// Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
+// Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13
+// seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the
+// costly error, so a service stops counting as soon as one report is overdue.
 import {
   DEVELOPMENT_BROKER,
   PRESENCE_INTERVAL_MS,
@@ -18,7 +20,10 @@ export function countServices({ running, all, currentReports }: SeparateServices
   const members = currentReports.flatMap(
     (report) => parseNewestReports("machine", [report])[0]?.process ?? [],
   );
-  /** Returns the live processes without a presence report. A member's own services send none, and that of a separate service may not have arrived yet. */
+  /**
+   * Returns the live processes without a presence report. A member's own services send none, and that of a
+   * separate service may not have arrived yet.
+   */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
     newestReports(kind, currentReports)
       .map((report) => ({ ageMs: report.ageMs, process: parseNewestReports(kind, [report])[0]!.process }))

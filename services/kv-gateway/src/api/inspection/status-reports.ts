@@ -1,10 +1,16 @@
 import { topWatchers, type NamedWatchers, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 
-/** Caches parsed status reports. One overview reads a report several times, and that of a busy gateway is large. */
+/**
+ * Caches parsed status reports. One overview reads a report several times, and that of a busy gateway is
+ * large.
+ */
 const PARSE_CACHE = new WeakMap<StatusReportWithAge, unknown>();
 
-/** Returns the newest status report of each sender, newest first. Several members may have reports of one sender. */
+/**
+ * Returns the newest status report of each sender, newest first. Several members may have reports of one
+ * sender.
+ */
 export function newestReports(
   kind: keyof StatusReports,
   reports: readonly StatusReportWithAge[],
@@ -24,7 +30,10 @@ export function parseNewestReports<Kind extends keyof StatusReports>(
   }));
 }
 
-/** The age up to which a fan-out's watchers are counted. A fan-out reports every second, so the clients of one with an older report have moved to another one. */
+/**
+ * The age up to which a fan-out's watchers are counted. A fan-out reports every second, so the clients of one
+ * with an older report have moved to another one.
+ */
 const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */

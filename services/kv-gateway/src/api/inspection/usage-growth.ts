@@ -11,7 +11,10 @@ const PREFIXES_MAX = 64;
 
 /** Remembers sizes for an hour, to tell how prefixes have grown. */
 export class UsageGrowth {
-  /** The samples by prefix, with the prefixes ordered by last use. Within a prefix, the oldest sample comes first. */
+  /**
+   * The samples by prefix, with the prefixes ordered by last use. Within a prefix, the oldest sample comes
+   * first.
+   */
   readonly #samples = new Map<string, Sample[]>();
 
   /**

@@ -9,7 +9,10 @@ const INTERVAL_MS = 60_000;
 const RETRY_MS = 5000;
 const ENTRIES_MAX = 30;
 
-/** Measures the largest prefixes once a minute. The metrics show the result, and growth is known when somebody asks. */
+/**
+ * Measures the largest prefixes once a minute. The metrics show the result, and growth is known when somebody
+ * asks.
+ */
 export class UsageSampler {
   /** The prefixes of the last sample. */
   rows: readonly UsageRow[] = [];

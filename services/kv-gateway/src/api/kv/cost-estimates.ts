@@ -1,7 +1,10 @@
 import type { KeyRequest } from "../../call/routed-call";
 import { isSingleKey, type RequestOp } from "@quorate/mvcc";
 
-/** Counts the puts with `ignore_value`, each of which writes a stored value again. Of a transaction's two branches, the costlier one counts. */
+/**
+ * Counts the puts with `ignore_value`, each of which writes a stored value again. Of a transaction's two
+ * branches, the costlier one counts.
+ */
 export function countIgnoreValuePuts(request: KeyRequest): number {
   if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
   return Math.max(sumOf(request.success, countIgnoreValuePuts), sumOf(request.failure, countIgnoreValuePuts));

@@ -35,10 +35,16 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/** The cost that is assumed for an operation whose work can't be derived from the size of its request, such as a put with `ignore_value`. One batch takes at most 16 of them. */
+/**
+ * The cost that is assumed for an operation whose work can't be derived from the size of its request, such as
+ * a put with `ignore_value`. One batch takes at most 16 of them.
+ */
 const ASSUMED_COST = BATCH_COST.max / 16;
 
-/** The cost that is assumed for a put with `ignore_value` after a cheap write of its kind, as when a worker takes small jobs. A batch then rewrites no more values than one transaction can. */
+/**
+ * The cost that is assumed for a put with `ignore_value` after a cheap write of its kind, as when a worker
+ * takes small jobs. A batch then rewrites no more values than one transaction can.
+ */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
 /** The readers for the two kinds of consistency. */
@@ -50,11 +56,19 @@ export interface ReaderPair {
 export interface KvReaders extends ReaderPair {
   /** Used for ranges that may be large, because calls in the same batch wait for the whole response. */
   readonly long: ReaderPair;
-  /** Used for reads that a member didn't answer at the first attempt, because it must read them in several steps. */
+  /**
+   * Used for reads that a member didn't answer at the first attempt, because it must read them in several
+   * steps.
+   */
   readonly stepped: ReaderPair;
-  /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
+  /**
+   * Used for reads that may lag, so that they share no batch with those that wait for a member to catch up.
+   */
   readonly lagging: ReaderPair;
-  /** Used for the ranges with which the workers of a queue poll for jobs. These need no read index, because their results are only hints. */
+  /**
+   * Used for the ranges with which the workers of a queue poll for jobs. These need no read index, because
+   * their results are only hints.
+   */
   readonly jobPolls: ActorRef<ReadCall>;
 }
 
@@ -71,8 +85,8 @@ export interface KvApiDependencies {
 }
 
 /**
- * etcd's KV service. It decodes a request only to validate it and to tell reads from writes, and forwards the original bytes. A
- * request that fails here was not sent.
+ * etcd's KV service. It decodes a request only to validate it and to tell reads from writes, and forwards the
+ * original bytes. A request that fails here was not sent.
  */
 export class KvApi implements SliceReader {
   constructor(
@@ -224,7 +238,9 @@ export class KvApi implements SliceReader {
     call.assumedCost = request === undefined ? 0 : ASSUMED_COST * countRangeCompares(request);
     if (touchesManyKeys(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (ignoreValuePuts > 0) {
-      // A put with `ignore_value` stores a value again whose size is known only from the response. So its limits are checked as late as possible, when it is sent and the responses to earlier such puts have been counted.
+      // A put with `ignore_value` stores a value again whose size is known only from the response. So its
+      // limits are checked as late as possible, when it is sent and the responses to earlier such puts have
+      // been counted.
       call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
       const isNearLimit =
         history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;

@@ -11,11 +11,11 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "../../routing/node-queries";
 const PROBE = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
 
 /**
- * Fails `etcdctl endpoint health` at a learner, as etcd does, so that a rolling update waits until the learner is a voter. Other requests
- * are served.
+ * Fails `etcdctl endpoint health` at a learner, as etcd does, so that a rolling update waits until the
+ * learner is a voter. Other requests are served.
  *
- * @param range Must include the check of the caller's permissions. That check must not come before this one, because the probe counts
- *   "permission denied" as healthy.
+ * @param range Must include the check of the caller's permissions. That check must not come before this one,
+ *   because the probe counts "permission denied" as healthy.
  */
 export function refusingProbeAtLearner(
   range: ApiMethod,

@@ -11,7 +11,10 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
-/** Key-values stay in the buffer of their slice if they fill at least this fraction of it. Otherwise they are copied. */
+/**
+ * Key-values stay in the buffer of their slice if they fill at least this fraction of it. Otherwise they are
+ * copied.
+ */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
@@ -42,8 +45,8 @@ export interface SliceReader {
 
 export interface RangeSlicesListener {
   /**
-   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. They belong to the listener, which should
-   * `releaseBuffer` after their last use.
+   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. They belong to the listener, which
+   *   should `releaseBuffer` after their last use.
    * @param end Set for the last part. Call `next` to get the next one.
    */
   onPart(kvs: Uint8Array, end: RangeEnd | undefined): void;
@@ -51,8 +54,9 @@ export interface RangeSlicesListener {
 }
 
 /**
- * Reads a range in slices of about 2 MiB, all at the revision of the first one. Each slice is a range request of its own, so no
- * member keeps state for it and different members can answer. The range fails if its revision is compacted in between.
+ * Reads a range in slices of about 2 MiB, all at the revision of the first one. Each slice is a range request
+ * of its own, so no member keeps state for it and different members can answer. The range fails if its
+ * revision is compacted in between.
  */
 export class RangeSlices implements Abandonable {
   readonly #request: RangeRequest;
@@ -63,7 +67,10 @@ export class RangeSlices implements Abandonable {
   #count = 0;
   #hasMore = false;
   #header: Uint8Array | undefined;
-  /** The kind of the next request: more keys, a check for one more key after the limit, or the count of the rest. */
+  /**
+   * The kind of the next request: more keys, a check for one more key after the limit, or the count of the
+   * rest.
+   */
   #nextRequestKind: "keys" | "one-more" | "count" = "keys";
   #call: Abandonable | undefined;
   #isFinished = false;
@@ -123,7 +130,8 @@ export class RangeSlices implements Abandonable {
   #onResponse(outcome: CallOutcome, serializable: boolean): void {
     if (this.#isFinished) return;
     if (outcome.kind === "failed") {
-      // This member lags behind the one that chose the revision. A linearizable read waits until it has caught up.
+      // This member lags behind the one that chose the revision. A linearizable read waits until it has
+      // caught up.
       const lags = outcome.failure.code === "future-revision" && this.#header !== undefined;
       return lags && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
@@ -134,8 +142,9 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definiteFailure("internal", error.message));
     }
-    // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage collector, the buffers would add up to
-    // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
+    // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage
+    // collector, the buffers would add up to the size of the range. The key-values stay in that buffer,
+    // unless they would keep much more memory alive than they take.
     const { kvs } = page;
     const isZeroCopy =
       outcome.memoryHandle !== undefined &&

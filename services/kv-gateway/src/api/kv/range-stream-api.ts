@@ -9,8 +9,8 @@ import type { KvApi } from "./kv-api";
 import { RangeSlices, type RangeSlicesListener } from "./range-slices";
 
 /**
- * etcd 3.7's `RangeStream`: responds to one request in chunks, as fast as the caller reads. The chunks merge to the response of Range. Node,
- * broker and gateway never hold more than one chunk.
+ * etcd 3.7's `RangeStream`: responds to one request in chunks, as fast as the caller reads. The chunks merge
+ * to the response of Range. Node, broker and gateway never hold more than one chunk.
  */
 export function rangeStreamMethod(kv: KvApi): StreamMethod {
   return (context, sink) => new RangeStream(kv, context, sink);

@@ -14,10 +14,16 @@ type Period = Map<
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
 >;
 
-/** The most pairs of client and prefix that one period holds. At this number the next period begins early, which bounds the memory. */
+/**
+ * The most pairs of client and prefix that one period holds. At this number the next period begins early,
+ * which bounds the memory.
+ */
 const ENTRIES_MAX = 10_000;
 
-/** Counts the bytes that each client has written under each prefix, in the present period and the one before it. */
+/**
+ * Counts the bytes that each client has written under each prefix, in the present period and the one before
+ * it.
+ */
 export class RecentWrites {
   #current: Period = new Map();
   #previous: Period = new Map();

@@ -10,7 +10,10 @@ export interface ResponseCollector {
   finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly chunks?: JoinedBytes };
 }
 
-/** Collects a response as a list of chunks, for a caller that writes them to its socket one by one. The slices aren't copied. */
+/**
+ * Collects a response as a list of chunks, for a caller that writes them to its socket one by one. The slices
+ * aren't copied.
+ */
 export class ChunkedCollector implements ResponseCollector {
   readonly #chunks: Uint8Array[] = [];
 
@@ -52,8 +55,8 @@ export class ContiguousCollector implements ResponseCollector {
     this.add(head);
     this.add(tail);
     const bytes = new Uint8Array(this.#buffer, 0, this.#buffer.byteLength);
-    // The buffer is freed as soon as it is sent. The next response gets its share of the budget at once, and the garbage collector may come
-    // much later.
+    // The buffer is freed as soon as it is sent. The next response gets its share of the budget at once, and
+    // the garbage collector may come much later.
     recycleOnRelease(bytes, (memory) => memory.resize(0));
     return { bytes };
   }

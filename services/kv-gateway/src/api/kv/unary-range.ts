@@ -42,21 +42,27 @@ interface UnaryRangeDependencies {
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
-/** The timeout for a large response over NATS, if the caller sets none. The broker doesn't report when a caller has disconnected. */
+/**
+ * The timeout for a large response over NATS, if the caller sets none. The broker doesn't report when a
+ * caller has disconnected.
+ */
 const NATS_TIMEOUT_MS = 60_000;
-/** If no response gets memory for this long, a waiting response falls back to being streamed in parts, if its caller accepts that. */
+/**
+ * If no response gets memory for this long, a waiting response falls back to being streamed in parts, if its
+ * caller accepts that.
+ */
 const STALL_TIMEOUT_MS = 1000;
 /** A response up to this size is buffered for a client's batch even if the batches' memory is full. */
 const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
- * Runs a Range call. Usually one request to a member is enough. A larger response comes in *slices*, each the response to a request of its own.
- * They are joined here, within the gateway's memory for large responses.
+ * Runs a Range call. Usually one request to a member is enough. A larger response comes in *slices*, each the
+ * response to a request of its own. They are joined here, within the gateway's memory for large responses.
  *
- * Some callers can also take a response in *parts*, which are passed on without being joined. That is slower, because one member must read
- * the whole range again. It is done in two cases: if the caller's connection would hold more than half of the memory, or if the response
- * waits for memory that slow readers hold.
+ * Some callers can also take a response in *parts*, which are passed on without being joined. That is slower,
+ * because one member must read the whole range again. It is done in two cases: if the caller's connection
+ * would hold more than half of the memory, or if the response waits for memory that slow readers hold.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
@@ -123,7 +129,8 @@ export class UnaryRange implements Abandonable {
       mayBeLarge: isLongRange(request),
       needsSteps: this.#needsSteps,
       isJobPoll: isShortOfferRequest(bytes, request),
-      // While other responses wait for memory, this slice will probably be dropped and read again. So a small one is requested.
+      // While other responses wait for memory, this slice will probably be dropped and read again. So a small
+      // one is requested.
       prefersLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };
     return kv.readSlice(bytes, options, context, (outcome) => {
@@ -143,7 +150,8 @@ export class UnaryRange implements Abandonable {
       const retry = (): void => void (this.#currentCall = this.#requestFirstSlice());
       this.#startDeadlineTimer();
       if (this.#takesParts && this.#stallTimer === undefined) this.#startStallTimer();
-      // The slice is empty: the other calls of the batch filled the response, or the node deferred it. So there is nothing to join yet.
+      // The slice is empty: the other calls of the batch filled the response, or the node deferred it. So
+      // there is nothing to join yet.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.mayBeLarge && !request.countOnly && isSorted(request);
         this.#reservation?.release(); // others must not wait for these steps
@@ -161,8 +169,8 @@ export class UnaryRange implements Abandonable {
         this.#reservation === undefined &&
         !responseBudget.hasCapacity(length, outcome.next === undefined)
       ) {
-        // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
-        // its memory is reserved.
+        // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is
+        // dropped, and read again once its memory is reserved.
         releaseBuffer(outcome.bytes);
         this.#reservation = responseBudget.open(flowOfCall(context));
         return this.#reservation.reserve(length, retry);
@@ -179,13 +187,19 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** True if the response is large and belongs to a client's batch while the batches' memory is full. It should then stay at the member. */
+  /**
+   * True if the response is large and belongs to a client's batch while the batches' memory is full. It
+   * should then stay at the member.
+   */
   #shouldStayAtMember({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
   }
 
-  /** Starts the timer for the whole call. Each slice has a deadline of its own, but a wait for memory has none. */
+  /**
+   * Starts the timer for the whole call. Each slice has a deadline of its own, but a wait for memory has
+   * none.
+   */
   #startDeadlineTimer(): void {
     const { timeoutMs, client } = this.#call.context;
     const ms = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
@@ -225,7 +239,10 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** Responds with a large response that arrived in one slice. It has the same memory limits as one that is joined. */
+  /**
+   * Responds with a large response that arrived in one slice. It has the same memory limits as one that is
+   * joined.
+   */
   #respondLarge(
     { bytes, memoryHandle: hold }: Extract<CallOutcome, { readonly kind: "ok" }>,
     reservation: MemoryReservation,
@@ -235,12 +252,13 @@ export class UnaryRange implements Abandonable {
       reservation.release();
       return fail(done, "answer-too-large");
     }
-    const ownedBytes = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
+    // Memory may only become free later.
+    const ownedBytes = hold === undefined ? new Uint8Array(bytes) : bytes;
     this.#currentCall = { abandon: () => reservation.release() };
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
-      // The response is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
-      // read again. It only waits for memory once more.
+      // The response is larger than its reservation, and had to give that up while it waited for the rest. It
+      // is complete, so it needn't be read again. It only waits for memory once more.
       if (refusal === "gave-way")
         return reservation.takeAll(ownedBytes.length, () =>
           respondWithReservation(ownedBytes, reservation, done),
@@ -264,7 +282,10 @@ function responseSizeLimit(
   return Math.min(responseBytesMax, budget.bytesMax);
 }
 
-/** Reads the slices of a large range and joins them within the memory budget. It starts again if it is preempted, or its revision is compacted. */
+/**
+ * Reads the slices of a large range and joins them within the memory budget. It starts again if it is
+ * preempted, or its revision is compacted.
+ */
 class LargeRange implements Abandonable {
   #reservation: MemoryReservation;
   readonly #bytesMax: number;
@@ -272,7 +293,10 @@ class LargeRange implements Abandonable {
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
-  /** True if this attempt has waited for memory. If its revision is compacted, it then doesn't count towards `ATTEMPTS_MAX`. */
+  /**
+   * True if this attempt has waited for memory. If its revision is compacted, it then doesn't count towards
+   * `ATTEMPTS_MAX`.
+   */
   #hasWaited = false;
   #isFinished = false;
 

@@ -9,7 +9,10 @@ export interface KeepAliveStreamsDependencies {
   readonly tracker: LeaderTracker;
 }
 
-/** The limit for a stream's requests in flight. Above it the stream reads no more requests, which slows the client down. */
+/**
+ * The limit for a stream's requests in flight. Above it the stream reads no more requests, which slows the
+ * client down.
+ */
 const OUTSTANDING_MAX = 1000;
 
 /** `Lease.LeaseKeepAlive`. */

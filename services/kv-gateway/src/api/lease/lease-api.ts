@@ -32,8 +32,8 @@ export interface LeaseApiDependencies {
 }
 
 /**
- * etcd's Lease service. Grants and revocations go through the log. Renewals and TTL queries go to the leader, which alone knows
- * when leases expire. They are safe to repeat.
+ * etcd's Lease service. Grants and revocations go through the log. Renewals and TTL queries go to the leader,
+ * which alone knows when leases expire. They are safe to repeat.
  */
 export class LeaseApi {
   constructor(
@@ -77,7 +77,9 @@ export class LeaseApi {
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write. The leader's applied state has every acknowledged change of users, unless the leader was just elected. So only a refusal is checked again, with a linearizable read.
+      // A renewal must not wait behind a large write. The leader's applied state has every acknowledged
+      // change of users, unless the leader was just elected. So only a refusal is checked again, with a
+      // linearizable read.
       const recheck: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
@@ -91,7 +93,8 @@ export class LeaseApi {
       const { calls, leaseKeys, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
         calls.send(keys ? leaseKeys : leaseReader, "time-to-live", bytes, context, done);
-      // Every user may query the TTL without the keys. No key is attached to NO_LEASE, so only the user is checked.
+      // Every user may query the TTL without the keys. No key is attached to NO_LEASE, so only the user is
+      // checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
@@ -102,7 +105,10 @@ export class LeaseApi {
       return this.dependencies.calls.send(this.dependencies.serializable, "leases", bytes, context, done);
     });
 
-  /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
+  /**
+   * Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether
+   * a caller is needed.
+   */
   #withAccess(
     access: LeaseAccess,
     context: CallContext,

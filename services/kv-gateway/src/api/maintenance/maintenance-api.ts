@@ -19,7 +19,10 @@ export interface MaintenanceApiOptions {
   readonly requestTimeoutMs: number;
 }
 
-/** The longest time for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no limit. */
+/**
+ * The longest time for a hash, which reads the whole store, and for the physical part of a compaction. etcd
+ * has no limit.
+ */
 const LONG_OPERATION_TIMEOUT_MS = 10 * 60_000;
 /** The time that a member has to finish a compaction before it is polled again. */
 const COMPACTION_POLL_TIMEOUT_MS = 2000;
@@ -46,8 +49,8 @@ export class MaintenanceApi {
   }
 
   /**
-   * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A gateway without
-   * a home member returns the leader's view.
+   * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A
+   * gateway without a home member returns the leader's view.
    */
   readonly status: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.StatusRequest, request, done)) return undefined;
@@ -56,8 +59,8 @@ export class MaintenanceApi {
   };
 
   /**
-   * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for an unknown
-   * target. This call has no part in a downgrade of Quorate: see docs/tasks/upgrade.md.
+   * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for
+   * an unknown target. This call has no part in a downgrade of Quorate: see docs/tasks/upgrade.md.
    */
   readonly downgrade: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
@@ -70,7 +73,10 @@ export class MaintenanceApi {
     return this.#respondWithStatus(encodeNoDowngrade, context, done);
   };
 
-  /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
+  /**
+   * Returns a hash of a member's keys and values. Members with the same revision and compact revision return
+   * the same hash.
+   */
   readonly hashKv: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.HashKVRequest, request, done)) return undefined;
     return this.#hash({ kind: "hash-kv", bytes: request }, context, done);
@@ -82,7 +88,11 @@ export class MaintenanceApi {
     return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
-  /** Responds once the member has deleted all compacted versions, so that its reported size has fallen. RocksDB shrinks its files later, by itself. The call never fails for a slow or absent member, because that work goes on without it. */
+  /**
+   * Responds once the member has deleted all compacted versions, so that its reported size has fallen.
+   * RocksDB shrinks its files later, by itself. The call never fails for a slow or absent member, because
+   * that work goes on without it.
+   */
   readonly defragment: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -102,8 +112,8 @@ export class MaintenanceApi {
   };
 
   /**
-   * Waits until the member has deleted the versions that a compaction at `revision` removed. It polls, because the
-   * member may restart or the leader may change.
+   * Waits until the member has deleted the versions that a compaction at `revision` removed. It polls,
+   * because the member may restart or the leader may change.
    *
    * @param done Called once, with false after `timeoutMs`.
    */
@@ -135,7 +145,8 @@ export class MaintenanceApi {
     const revision = this.newestSeen.clientVisibleRevision;
     const respond = (status: NodeStatus): void => {
       this.newestSeen.record(status.revision);
-      // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
+      // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it
+      // lags.
       const reportedStatus =
         status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
@@ -177,7 +188,10 @@ export class MaintenanceApi {
     return undefined;
   }
 
-  /** Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a slow hash would not be faster at another member. */
+  /**
+   * Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a
+   * slow hash would not be faster at another member.
+   */
   #queryCandidates(
     candidates: readonly MemberId[],
     pendingQuery: PendingQuery,
@@ -196,7 +210,8 @@ export class MaintenanceApi {
         else completeCall(response, done);
       });
     if (minRevision === 0) return send();
-    // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the last candidate is queried even if it can't catch up.
+    // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the
+    // last candidate is queried even if it can't catch up.
     this.queries.waitForRevision(
       member,
       minRevision,
@@ -241,7 +256,8 @@ function encodeStatus(status: NodeStatus): Uint8Array {
   return etcdserverpb.StatusResponse.encode({
     header: toResponseHeader(status),
     version: ETCD_COMPATIBLE_VERSION,
-    // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows it.
+    // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows
+    // it.
     storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
     // Alerts and runbooks compare this size with the quota. etcdctl divides by it, so it must not be 0.
     dbSize: Math.max(1, status.storedBytes),

@@ -17,10 +17,16 @@ export interface SnapshotApiDependencies extends SnapshotDependencies {
 /** Snapshots that may run at once. Each takes disk space. */
 const SNAPSHOTS_MAX = 2;
 
-/** `Maintenance.Snapshot`: sends the store as an etcd database file, in messages of 32 KiB followed by a SHA-256 digest. */
+/**
+ * `Maintenance.Snapshot`: sends the store as an etcd database file, in messages of 32 KiB followed by a
+ * SHA-256 digest.
+ */
 export class SnapshotApi {
   readonly #streams = new Set<SnapshotStream>();
-  /** Settles when no snapshot is being converted. A conversion takes about 40 MiB, and two at once on one thread would end no sooner. */
+  /**
+   * Settles when no snapshot is being converted. A conversion takes about 40 MiB, and two at once on one
+   * thread would end no sooner.
+   */
   #lastConversion: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -61,7 +67,10 @@ export class SnapshotApi {
     for (const stream of [...this.#streams]) stream.stop();
   }
 
-  /** Records a snapshot in the cluster's timeline, because many operators back up with `etcdctl snapshot save`. */
+  /**
+   * Records a snapshot in the cluster's timeline, because many operators back up with
+   * `etcdctl snapshot save`.
+   */
   #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
     const { queries, directory, randomTransferId } = this.dependencies;
     const common = { id: `snapshot/${randomTransferId()}`, time: Date.now() };

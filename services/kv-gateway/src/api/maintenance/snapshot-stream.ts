@@ -50,8 +50,9 @@ const TRANSFER_OPTIONS = {
 const SORT_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Writes the state of a member to a temporary file in etcd's database format, then sends the file. The file is needed because
- * the first message already contains the total size. It also frees the member early if the client is slow.
+ * Writes the state of a member to a temporary file in etcd's database format, then sends the file. The file
+ * is needed because the first message already contains the total size. It also frees the member early if the
+ * client is slow.
  *
  * The stream ends with a digest or with a failure, so a client can't mistake a part for the whole.
  */
@@ -122,7 +123,10 @@ export class SnapshotStream {
     }
   }
 
-  /** Opens the state of a member that has applied every acknowledged write, confirmed by a quorum. Only without a leader does it accept whatever state a member has, as etcd does. */
+  /**
+   * Opens the state of a member that has applied every acknowledged write, confirmed by a quorum. Only
+   * without a leader does it accept whatever state a member has, as etcd does.
+   */
   async #open(): Promise<StateChunks | RequestFailure> {
     const { clock, tracker } = this.dependencies;
     const deadline = clock.now() + CATCH_UP_MS.max;
@@ -136,7 +140,9 @@ export class SnapshotStream {
     }
   }
 
-  /** Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds. */
+  /**
+   * Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds.
+   */
   async #openAny(mustBeConfirmed: boolean): Promise<StateChunks | RequestFailure | undefined> {
     let busy = false;
     for (const member of this.options.candidates) {

@@ -35,9 +35,12 @@ export interface ContendDependencies {
 }
 
 /**
- * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the gateway adds its own callers and failures.
+ * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the
+ * gateway adds its own callers and failures.
  *
- * If the call fails or the caller disconnects, the key is deleted. As in etcd, that includes a key that an earlier call created, unless that key was already the first one in the queue. A call that was replaced by its own retry leaves the key to that retry.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, that includes a key that an
+ * earlier call created, unless that key was already the first one in the queue. A call that was replaced by
+ * its own retry leaves the key to that retry.
  */
 export async function contend(
   { name, lease, value, overwrites, lostFailure }: ContendRequest,
@@ -68,7 +71,10 @@ export async function contend(
   }
 }
 
-/** Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a lease has no such id, because each gets an entry of its own. */
+/**
+ * Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a
+ * lease has no such id, because each gets an entry of its own.
+ */
 export function queueEntryId({
   name,
   lease,

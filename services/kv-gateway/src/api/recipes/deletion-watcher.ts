@@ -10,8 +10,8 @@ interface Waiter {
 }
 
 /**
- * Waits for deleted keys. All callers share one watch stream, which is open only while somebody waits. The stream survives the
- * loss of its fan-out and continues at the same revision, so no deletion is missed.
+ * Waits for deleted keys. All callers share one watch stream, which is open only while somebody waits. The
+ * stream survives the loss of its fan-out and continues at the same revision, so no deletion is missed.
  */
 export class DeletionWatcher {
   readonly #waiters = new Map<bigint, Waiter>();
@@ -21,8 +21,8 @@ export class DeletionWatcher {
   constructor(private readonly watch: WatchApi) {}
 
   /**
-   * Resolves once one of the keys was deleted at revision `from` or later, or if that history was compacted. The caller has to
-   * read the keys to know.
+   * Resolves once one of the keys was deleted at revision `from` or later, or if that history was compacted.
+   * The caller has to read the keys to know.
    */
   untilAny(keys: readonly Uint8Array[], from: number, signal: AbortSignal): Promise<void> {
     return abortablePromise(signal, (resolve, reject) => {

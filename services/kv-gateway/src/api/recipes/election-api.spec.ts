@@ -101,7 +101,8 @@ describe("ElectionApi", () => {
     expect(second.response).toBeUndefined();
     await bench.awaitResponse(bench.resign(first));
     expect(decodeUtf8(second.response!.leader!.key!)).toBe("e/2");
-    expect(saturatingNumber(second.response!.header!.revision!)).toBe(3); // the revision of its key, as in etcd
+    // The revision of its key, as in etcd.
+    expect(saturatingNumber(second.response!.header!.revision!)).toBe(3);
     const { kv } = await bench.awaitResponse(bench.leader());
     expect([kv!.key, kv!.value].map((part) => decodeUtf8(part!))).toEqual(["e/2", "v2"]);
   });

@@ -54,7 +54,8 @@ export class ElectionApi {
     );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = toContender(leader);
-      // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.
+      // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for
+      // ever.
       const lease = await ensureLease(contender.lease as LeaseId, store, caller);
       const { header, succeeded } = await store.write(proclaimPlan({ ...contender, lease }, value), caller);
       if (!succeeded) throw RecipeError.of("not-elected");

@@ -15,7 +15,10 @@ import { toRequestFailure, TIMER_MS_MAX } from "./recipe-calls";
 import type { RecipeStore } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
-/** The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new leader. */
+/**
+ * The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new
+ * leader.
+ */
 export class LeaderObservation implements StreamCall {
   readonly #abort = new AbortController();
   readonly #deadline: Timer | undefined;
@@ -102,7 +105,10 @@ export class LeaderObservation implements StreamCall {
   }
 }
 
-/** Returns a context that doesn't depend on the auth revision. A change of other users invalidates a JSON Web Token, but must not end an observer that began with it. */
+/**
+ * Returns a context that doesn't depend on the auth revision. A change of other users invalidates a JSON Web
+ * Token, but must not end an observer that began with it.
+ */
 function withoutAuthRevision(context: CallContext): CallContext {
   const { caller } = context;
   return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };

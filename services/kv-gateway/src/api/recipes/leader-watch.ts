@@ -22,8 +22,8 @@ export interface ObservedEvent extends LeaderEvent {
 }
 
 /**
- * Reads events from a watch stream of its own, one watcher after the other. The stream is paused while events wait here, so a
- * slow observer only holds up itself.
+ * Reads events from a watch stream of its own, one watcher after the other. The stream is paused while events
+ * wait here, so a slow observer only holds up itself.
  */
 export class LeaderWatch {
   readonly #stream: WatchStream | undefined;

@@ -12,8 +12,8 @@ export interface LockApiDependencies extends ContendDependencies {
 }
 
 /**
- * etcd's Lock service. An owner can lose its lock without noticing, so writes that the lock protects should compare the create
- * revision of the lock's key.
+ * etcd's Lock service. An owner can lose its lock without noticing, so writes that the lock protects should
+ * compare the create revision of the lock's key.
  */
 export class LockApi {
   readonly lock: ApiMethod;

@@ -15,7 +15,10 @@ import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from ".
 /** The longest delay of a timer, 24 days. A longer deadline counts as none. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The most callers that wait for one queue entry: a request and its retries. Each keeps the memory of its request. */
+/**
+ * The most callers that wait for one queue entry: a request and its retries. Each keeps the memory of its
+ * request.
+ */
 const CALLERS_PER_ENTRY_MAX = 16;
 
 /** A running call, and the callers that get its response, oldest first. */
@@ -29,10 +32,12 @@ interface MessageType<Request> {
 }
 
 /**
- * Runs the calls of locks and elections. It limits their number, and aborts a call when its caller leaves, its deadline passes
- * or the gateway stops. A call whose key is still to be deleted counts until that is done.
+ * Runs the calls of locks and elections. It limits their number, and aborts a call when its caller leaves,
+ * its deadline passes or the gateway stops. A call whose key is still to be deleted counts until that is
+ * done.
  *
- * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier call, and both get its response.
+ * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier
+ * call, and both get its response.
  */
 export class RecipeCalls {
   readonly #running = new Set<AbortController>();
@@ -43,7 +48,10 @@ export class RecipeCalls {
   readonly #closed = new AbortController();
 
   constructor(
-    /** Calls that may run at once. Most of them wait for another contender. One more fails with "too many requests". */
+    /**
+     * Calls that may run at once. Most of them wait for another contender. One more fails with "too many
+     * requests".
+     */
     private readonly callsMax: number,
     private readonly calls: ApiCalls,
     private readonly store: RecipeStore,

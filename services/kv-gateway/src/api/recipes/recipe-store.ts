@@ -72,15 +72,16 @@ const RETRY_MS = 250;
 type ResponseType<T> = { decode(bytes: Uint8Array): T };
 
 /**
- * The gateway's KV and Lease services as locks and elections call them: with promises, and with failures thrown as
- * {@link RecipeError}.
+ * The gateway's KV and Lease services as locks and elections call them: with promises, and with failures
+ * thrown as {@link RecipeError}.
  */
 export class RecipeStore {
   constructor(private readonly dependencies: RecipeStoreDependencies) {}
 
   /**
-   * Runs a transaction that writes. It goes on when the caller leaves, because its effect must be undone then. It is sent once:
-   * if the outcome is unknown, the caller is told so, and a key that it may have created ends with its lease.
+   * Runs a transaction that writes. It goes on when the caller leaves, because its effect must be undone
+   * then. It is sent once: if the outcome is unknown, the caller is told so, and a key that it may have
+   * created ends with its lease.
    */
   write(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
     return this.#txn(plan, { ...caller, signal: undefined });
@@ -181,8 +182,8 @@ function callMethod<Response, Result>(
   { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
 ): Promise<Result> {
   return abortablePromise(signal, (resolve, reject) => {
-    // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
-    // caller's request began.
+    // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was
+    // checked when the caller's request began.
     const innerContext: CallContext = {
       ...context,
       timeoutMs: Infinity,
@@ -202,7 +203,10 @@ function callMethod<Response, Result>(
   });
 }
 
-/** Marks a failure of the store as etcd's Lock and Election services forward it. Only "stopped" keeps its status code. */
+/**
+ * Marks a failure of the store as etcd's Lock and Election services forward it. Only "stopped" keeps its
+ * status code.
+ */
 function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

@@ -14,9 +14,11 @@ export interface LargeRevisionOptions {
 }
 
 /**
- * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all are here, because a revision must be one response, or fragments without other responses between them.
+ * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all
+ * are here, because a revision must be one response, or fragments without other responses between them.
  *
- * The memory comes from a budget. If that has too little, the events are only measured, and a `RevisionRelay` reads them again.
+ * The memory comes from a budget. If that has too little, the events are only measured, and a `RevisionRelay`
+ * reads them again.
  */
 export class LargeRevision {
   /** The number of events that have arrived, and their size in a response. */
@@ -59,7 +61,8 @@ export class LargeRevision {
   /**
    * Buffers a part.
    *
-   * @param added Called once, possibly at once: when the next part may follow, or with the reason why none may.
+   * @param added Called once, possibly at once: when the next part may follow, or with the reason why none
+   *   may.
    */
   add(
     events: readonly Uint8Array[],

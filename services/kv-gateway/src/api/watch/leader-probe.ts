@@ -9,8 +9,8 @@ export interface LeaderProbeDependencies {
 }
 
 /**
- * Checks regularly that the leader still leads, while a stream requires a leader. Otherwise a gateway without requests wouldn't notice
- * that the leader has crashed.
+ * Checks regularly that the leader still leads, while a stream requires a leader. Otherwise a gateway without
+ * requests wouldn't notice that the leader has crashed.
  */
 export class LeaderProbe {
   #timer: Timer | undefined;

@@ -1,6 +1,9 @@
 import { Deque } from "@quorate/base";
 
-/** A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function that cancels the wait. */
+/**
+ * A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function
+ * that cancels the wait.
+ */
 export type CancelableWait = (done: () => void) => () => void;
 
 /** Returns a wait that begins `second` when `first` has ended. */

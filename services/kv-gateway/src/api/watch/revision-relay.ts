@@ -20,18 +20,25 @@ export interface RevisionRelayDependencies {
   readonly connect: (consumer: (items: readonly WatchItem[], delivery: number) => void) => WatchConnection;
   /** Called when `next` may have more parts. */
   readonly arrived: () => void;
-  /** Called if a compaction has removed events or previous values since the first reading. Nothing follows. */
+  /**
+   * Called if a compaction has removed events or previous values since the first reading. Nothing follows.
+   */
   readonly compacted: () => void;
 }
 
 /**
- * Reads a revision that doesn't fit into memory a second time, and forwards its events as fast as the client reads. The first read has provided the size, which gRPC sends before the response.
+ * Reads a revision that doesn't fit into memory a second time, and forwards its events as fast as the client
+ * reads. The first read has provided the size, which gRPC sends before the response.
  *
- * The relay has a stream of its own, because the window of the client's stream may be full of later events that wait for this revision.
+ * The relay has a stream of its own, because the window of the client's stream may be full of later events
+ * that wait for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /** The response parts to write. Those of each delivery are followed by its number, so that it can be acknowledged. */
+  /**
+   * The response parts to write. Those of each delivery are followed by its number, so that it can be
+   * acknowledged.
+   */
   readonly #waiting = new Deque<WatchResponsePart | number>();
   #missingEvents: number;
 
@@ -80,7 +87,10 @@ export class RevisionRelay {
     this.dependencies.arrived();
   }
 
-  /** Queues the parts for these events. Returns false if the events differ in size from those of the first read. */
+  /**
+   * Queues the parts for these events. Returns false if the events differ in size from those of the first
+   * read.
+   */
   #queueEvents(arrived: readonly Uint8Array[]): boolean {
     const { builder } = this.options;
     // A fan-out that has the revision in memory may send later revisions with it.

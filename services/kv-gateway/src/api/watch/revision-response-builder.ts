@@ -2,7 +2,10 @@ import { encodeWatchEvents } from "@quorate/wire";
 
 /** An encoded response, or a part of one that `followingBytes` complete. */
 export interface WatchResponsePart {
-  /** The bytes that precede `response`. The two are joined only when they are written, or a revision would be in memory twice. */
+  /**
+   * The bytes that precede `response`. The two are joined only when they are written, or a revision would be
+   * in memory twice.
+   */
   readonly head?: Uint8Array;
   readonly response: Uint8Array;
   readonly followingBytes?: number;
@@ -15,13 +18,19 @@ export type ResponseFormat =
   /** One response, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
 
-/** Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events. */
+/**
+ * Encodes events without the other fields of their response. Returns one array for each fragment, or one for
+ * all events.
+ */
 export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat): Uint8Array[] {
   const runs = form.kind === "fragments" ? splitIntoFragments(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
-/** Builds the responses for one revision by putting the header fields before its encoded events. gRPC sends the length of a response first, so the size of the events must be known. */
+/**
+ * Builds the responses for one revision by putting the header fields before its encoded events. gRPC sends
+ * the length of a response first, so the size of the events must be known.
+ */
 export class RevisionResponseBuilder {
   #missingBytes: number;
 
@@ -62,7 +71,9 @@ export const RESPONSE_HEAD_BYTES_MAX = 128;
 /** The most bytes for the tag and length of an event. */
 const EVENT_HEAD_BYTES = 6;
 
-/** Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own. */
+/**
+ * Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own.
+ */
 export function splitIntoFragments(
   events: readonly Uint8Array[],
   bytesMax: number,

@@ -1,7 +1,10 @@
 import type { WatchOrigin } from "@quorate/protocol";
 import { encodeWatchResponse } from "@quorate/wire";
 
-/** The watch id in the part of a response that several watchers share. Protobuf doesn't encode a 0, so the id is left out. */
+/**
+ * The watch id in the part of a response that several watchers share. Protobuf doesn't encode a 0, so the id
+ * is left out.
+ */
 const SHARED_ID = 0n;
 
 interface CachedResponse {
@@ -10,7 +13,10 @@ interface CachedResponse {
   readonly bytes: Uint8Array;
 }
 
-/** Caches encoded responses by their list of events. A fan-out in this process gives all streams the same list, and an entry lives no longer than that list. */
+/**
+ * Caches encoded responses by their list of events. A fan-out in this process gives all streams the same
+ * list, and an entry lives no longer than that list.
+ */
 const RESPONSE_CACHE = new WeakMap<readonly Uint8Array[], CachedResponse>();
 
 /** Encodes a response without its watch id, once for all streams that get the same events. */

@@ -17,19 +17,27 @@ import { createWatchSchedulers, type WatchSchedulers } from "./watch-schedulers"
 import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {
-  /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
+  /**
+   * 64 random bits, new at each start. They are part of the subjects on which this gateway receives events.
+   */
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly localFanout?: bigint | undefined;
   /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
   readonly watchProgressNotifyMs: number;
-  /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
+  /**
+   * The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this
+   * interval.
+   */
   readonly electionTimeoutMs: number;
   /** Responses above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
   /** Bytes of events in flight to one stream or waiting for its client. */
   readonly watchStreamWindowBytes: number;
-  /** The budget for the windows of all streams: a new stream's window is at most this, divided by the number of streams. Default: no limit. */
+  /**
+   * The budget for the windows of all streams: a new stream's window is at most this, divided by the number
+   * of streams. Default: no limit.
+   */
   readonly watchWindowsBytes?: number | undefined;
   /** The most watchers that one stream may have. */
   readonly watchStreamWatchersMax: number;
@@ -54,13 +62,19 @@ export interface WatchApiDependencies {
 }
 
 const HEARTBEAT_MS = 1000;
-/** The first `streamsMax` streams align their heartbeats to a common grid, on which the process is awake anyway. With more streams, simultaneous heartbeats would delay other work. */
+/**
+ * The first `streamsMax` streams align their heartbeats to a common grid, on which the process is awake
+ * anyway. With more streams, simultaneous heartbeats would delay other work.
+ */
 const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const FANOUT_TIMEOUT_MS = 1000;
 /** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
 const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
-/** For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be that one. */
+/**
+ * For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be
+ * that one.
+ */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
 const GATEWAY_FLOW = flowOfSender({});
 

@@ -4,16 +4,26 @@ import type { HealthResultCallback } from "@quorate/http-server";
 
 export const NO_FANOUT_MESSAGE = "no fan-out serves watches";
 
-/** The broker may give an attempt to a fan-out that is stuck while another one works. So each round adds an attempt. */
+/**
+ * The broker may give an attempt to a fan-out that is stuck while another one works. So each round adds an
+ * attempt.
+ */
 const PROBE = { rounds: 10, roundMs: 250 };
 /** For this long after a failed probe, callers get its result without waiting for the next one. */
 const FAILURE_CACHE_MS = 1000;
 /** A stream ends after this many rounds without a fan-out. A restarted one is back sooner. */
 const UNSERVED = { rounds: 8, roundMs: 1000 };
-/** A stream ends after this many rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway usually learns within 2 s that it is over. */
+/**
+ * A stream ends after this many rounds at a fan-out that is cut off. After an outage of the whole cluster,
+ * the gateway usually learns within 2 s that it is over.
+ */
 const CUT_OFF_ROUNDS = 4;
 
-/** A health check for watches: opens a stream at a fan-out as a client's watch does, and waits for its first delivery. The stream has no watcher, so it needs no user and no quorum, and writes nothing. The probe runs only on demand. */
+/**
+ * A health check for watches: opens a stream at a fan-out as a client's watch does, and waits for its first
+ * delivery. The stream has no watcher, so it needs no user and no quorum, and writes nothing. The probe runs
+ * only on demand.
+ */
 export class WatchProbe {
   #waiting: HealthResultCallback[] | undefined;
   #failedAt = -Infinity;
@@ -67,7 +77,11 @@ export interface UnservedStream {
   readonly isCutOff: boolean;
 }
 
-/** Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the cluster works. Their clients would mistake the lack of events for a store without changes. While the cluster itself is down, no keys change, and the streams wait for it. */
+/**
+ * Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the
+ * cluster works. Their clients would mistake the lack of events for a store without changes. While the
+ * cluster itself is down, no keys change, and the streams wait for it.
+ */
 export class UnservedStreamMonitor<Stream extends UnservedStream> {
   /** How many rounds each stream has waited. */
   readonly #rounds = new Map<Stream, number>();

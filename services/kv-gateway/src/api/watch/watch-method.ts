@@ -28,7 +28,8 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         fail: (failure) => sink.end(failure),
         busy: (busy) => {
           isBusy = busy;
-          // Resuming synchronously, inside the scheduled work of the last request, could run another stream's work, and so on in an unlimited recursion.
+          // Resuming synchronously, inside the scheduled work of the last request, could run another stream's
+          // work, and so on in an unlimited recursion.
           if (isBusy) pauseOrResume();
           else queueMicrotask(pauseOrResume);
         },

@@ -16,9 +16,11 @@ export interface WatchRequestQueueDependencies {
 }
 
 /**
- * Queues the requests of one watch stream, and handles them in order. A new watcher waits for the current users and roles, then for the fair scheduler, and then for its user's quota.
+ * Queues the requests of one watch stream, and handles them in order. A new watcher waits for the current
+ * users and roles, then for the fair scheduler, and then for its user's quota.
  *
- * A client that reconnects sends thousands of requests at once. They share the first two waits, because a wait for each would take more time and memory than its watcher.
+ * A client that reconnects sends thousands of requests at once. They share the first two waits, because a
+ * wait for each would take more time and memory than its watcher.
  */
 export class WatchRequestQueue {
   /** The requests that arrived after the running wait for the users and roles began. They need a new wait. */

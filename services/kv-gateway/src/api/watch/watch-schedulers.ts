@@ -4,16 +4,25 @@ import type { FlowKey } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { CancelableWait } from "./ordered-steps";
 
-/** The work, in bytes, that each scheduler does in one turn of the event loop. A put needs several turns, so each must be short. */
+/**
+ * The work, in bytes, that each scheduler does in one turn of the event loop. A put needs several turns, so
+ * each must be short.
+ */
 const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
 /** The cost of a delivery, and of each response that is encoded for it, besides the events. */
 const ENCODING_COST = 1024;
 /** The cost of copying an encoded response for a watcher, besides the events. */
 const COPY_COST = 64;
-/** The memory limit for the requests that wait in the scheduler. Deliveries need no such limit, because each stream has a window. */
+/**
+ * The memory limit for the requests that wait in the scheduler. Deliveries need no such limit, because each
+ * stream has a window.
+ */
 const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The fair schedulers that share the thread among clients: one for creating watchers, and one for delivering events. */
+/**
+ * The fair schedulers that share the thread among clients: one for creating watchers, and one for delivering
+ * events.
+ */
 export type WatchSchedulers = Readonly<Record<"requests" | "deliveries", FairScheduler>>;
 
 export function createWatchSchedulers(scheduler: Scheduler): WatchSchedulers {

@@ -51,9 +51,15 @@ import { costOfItems, waitForScheduler, type WatchSchedulers } from "./watch-sch
 export interface WatchSink {
   /** True if a response may be written in parts. */
   readonly takesParts?: boolean | undefined;
-  /** Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for `drained`. */
+  /**
+   * Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for
+   * `drained`.
+   */
   write(response: Uint8Array, followingBytes?: number): boolean;
-  /** Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for `drained`. */
+  /**
+   * Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for
+   * `drained`.
+   */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
@@ -63,7 +69,10 @@ export interface WatchSink {
 
 export interface WatchStreamOptions {
   readonly flow: FlowKey;
-  /** True if the gateway itself watches, for a lock or an election. That call was admitted already, so its watchers skip the memory check. */
+  /**
+   * True if the gateway itself watches, for a lock or an election. That call was admitted already, so its
+   * watchers skip the memory check.
+   */
   readonly isInternal: boolean;
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
@@ -95,7 +104,10 @@ export interface WatchStreamDependencies {
   /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
   readonly ended: () => void;
-  /** The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a client. */
+  /**
+   * The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a
+   * client.
+   */
   readonly watchable?: WatchableRanges | undefined;
   readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve"> | undefined;
 }
@@ -153,13 +165,15 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
 /** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
-/** The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading. */
+/**
+ * The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading.
+ */
 const WAITING_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 6 * 1024;
 /**
- * The time after which a large revision no longer counts against the budget if its client doesn't read. Other streams wait for
- * it.
+ * The time after which a large revision no longer counts against the budget if its client doesn't read. Other
+ * streams wait for it.
  */
 const UNREAD_TIMEOUT_MS = 30_000;
 
@@ -182,17 +196,21 @@ function etcdRefusal(failure: RequestFailure): Refusal {
   return { failure, fields: { cancelReason: toClientStatus(failure).message } };
 }
 
-/** Builds a refusal that etcd doesn't have. Only these carry the failure's name, so that all other responses stay as etcd's are. */
+/**
+ * Builds a refusal that etcd doesn't have. Only these carry the failure's name, so that all other responses
+ * stay as etcd's are.
+ */
 function quorateRefusal(failure: RequestFailure): Refusal {
   return { failure, fields: { ...etcdRefusal(failure).fields, failure: toFailureIdentity(failure) } };
 }
 
 /**
- * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come
- * through a `WatchConnection`, which survives the loss of a fan-out.
+ * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and
+ * fragments. Events come through a `WatchConnection`, which survives the loss of a fan-out.
  *
- * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they were written, and the
- * fan-out stops when its window is full. So a client that never reads takes two windows of memory at most.
+ * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they
+ * were written, and the fan-out stops when its window is full. So a client that never reads takes two windows
+ * of memory at most.
  *
  * A new watcher waits for the current users and roles. Events wait for those under which they were written.
  */
@@ -215,11 +233,17 @@ export class WatchStream {
   /** The memory that the fan-out will need for the watchers that it has not confirmed yet. */
   #expectedBytes = 0;
   readonly #outputQueue = new Deque<Outgoing>();
-  /** For each delivery in `#outputQueue`: the revision up to which the client has its events once it is written. */
+  /**
+   * For each delivery in `#outputQueue`: the revision up to which the client has its events once it is
+   * written.
+   */
   readonly #unwrittenRevisions = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextId = 0n;
-  /** The newest revisions that the gateway had seen at the last create request. Watchers share this object, which saves memory. */
+  /**
+   * The newest revisions that the gateway had seen at the last create request. Watchers share this object,
+   * which saves memory.
+   */
   #seenRevision: SeenRevision | undefined;
   #isBlocked = false;
   /** The revision whose next part waits for memory. The output queue waits with it. */
@@ -294,7 +318,8 @@ export class WatchStream {
     this.#requests.add(request);
     const { perStream, all } = WAITING_BYTES_MAX;
     const isOverLimit = this.#waitingBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
-    // A stream resumes when its last waiting request is done. Without a waiting request, it would never resume.
+    // A stream resumes when its last waiting request is done. Without a waiting request, it would never
+    // resume.
     if (isOverLimit && this.#waitingBytes > 0) this.#setBusy(true);
   }
 
@@ -498,7 +523,8 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
-    // A client may resume after the revision in the header, so that revision must not skip events which this watcher has not got.
+    // A client may resume after the revision in the header, so that revision must not skip events which this
+    // watcher has not got.
     const mayLackEvents =
       cancelReason !== undefined || this.#deliveries.size > 0 || this.#connection.isBehind(watcher.number);
     if (this.#byId.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
@@ -519,12 +545,16 @@ export class WatchStream {
     if (this.#awaitingMemory === large) this.#awaitingMemory = undefined;
   }
 
-  /** Queues a delivery from the fan-out. It waits until this gateway knows the users and roles under which its events were written. */
+  /**
+   * Queues a delivery from the fan-out. It waits until this gateway knows the users and roles under which its
+   * events were written.
+   */
   #enqueueDelivery(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     const wasCutOff = this.#isCutOff;
     this.#isCutOff = origin.isCutOff === true;
     if (this.#isCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A delivery that only reports the position repeats the last number. It is of no use while deliveries wait, and the next one follows within a second.
+    // A delivery that only reports the position repeats the last number. It is of no use while deliveries
+    // wait, and the next one follows within a second.
     if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
     this.#lastDelivery = delivery;
     const { authVersion } = origin;
@@ -666,7 +696,8 @@ export class WatchStream {
       part.events,
       (refusal) => {
         this.#awaitingMemory = undefined;
-        // All streams that hold memory wait for more, so this one is ended. The client reopens it and continues with the same revision.
+        // All streams that hold memory wait for more, so this one is ended. The client reopens it and
+        // continues with the same revision.
         if (refusal !== undefined) return this.fail(definiteFailure("stopped"));
         this.#outputQueue.shift();
         if (part.nextSub === undefined) this.#queueCompleteRevision(entry);
@@ -702,7 +733,8 @@ export class WatchStream {
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
-        // A response that has begun can't be taken back. The client reopens the stream, and then learns of the compaction.
+        // A response that has begun can't be taken back. The client reopens the stream, and then learns of
+        // the compaction.
         compacted: () => this.fail(definiteFailure("stopped")),
       },
     );
@@ -813,7 +845,10 @@ function queuedRequestBytes(request: WatchRequest): number {
   return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }
 
-/** Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's complete text. */
+/**
+ * Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's
+ * complete text.
+ */
 function formatCancelReason(refusal: FailureCode): string {
   return goErrorText(toClientStatus(definiteFailure(refusal)));
 }

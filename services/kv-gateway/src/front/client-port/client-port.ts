@@ -9,7 +9,10 @@ import type { ConnectionLimits } from "../../middleware/limits/connection-limits
 export interface ClientPortOptions {
   /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
   readonly url: string;
-  /** A client that has not sent its first bytes after this many milliseconds is disconnected. Default: {@link SNIFF_MS}. */
+  /**
+   * A client that has not sent its first bytes after this many milliseconds is disconnected. Default:
+   * {@link SNIFF_MS}.
+   */
   readonly sniffMs?: number;
   /** If set, TLS connections are accepted. */
   readonly tls?: TlsOptions | undefined;
@@ -19,7 +22,9 @@ export interface ClientPortOptions {
   readonly limits?: ConnectionLimits;
 }
 
-/** Serves a connection. Gets a paused socket with all bytes from the first one on, and must handle its errors. */
+/**
+ * Serves a connection. Gets a paused socket with all bytes from the first one on, and must handle its errors.
+ */
 export type SocketHandler = (socket: Socket, isEncrypted: boolean) => void;
 
 /** The servers for each protocol. */
@@ -30,7 +35,10 @@ export interface ProtocolServers {
   readonly logger?: Pick<Logger, "info" | "warn">;
 }
 
-/** How long a new connection may take to send its first bytes. Clients send them at once, and idle connections must not pile up. */
+/**
+ * How long a new connection may take to send its first bytes. Clients send them at once, and idle connections
+ * must not pile up.
+ */
 const SNIFF_MS = 10_000;
 
 /** The response to `http://` on a TLS port, as Go's servers send it. */
@@ -38,8 +46,8 @@ const PLAINTEXT_ON_TLS_RESPONSE =
   "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /**
- * The port that etcd's clients connect to. gRPC and HTTP/1 share it. The first bytes tell them apart, also inside TLS, since
- * not all clients negotiate the protocol (ALPN).
+ * The port that etcd's clients connect to. gRPC and HTTP/1 share it. The first bytes tell them apart, also
+ * inside TLS, since not all clients negotiate the protocol (ALPN).
  */
 export class ClientPort implements AsyncDisposable {
   readonly #sniffing = new Set<Socket>();
@@ -157,8 +165,8 @@ export type SniffedProtocol = "http1" | "http2" | "tls";
 const TLS_HANDSHAKE = 0x16;
 
 /**
- * Detects the protocol from the first bytes of a client. Anything that is neither TLS nor HTTP/2 counts as HTTP/1, whose parser
- * answers 400 to invalid bytes.
+ * Detects the protocol from the first bytes of a client. Anything that is neither TLS nor HTTP/2 counts as
+ * HTTP/1, whose parser answers 400 to invalid bytes.
  *
  * @param start Everything received so far.
  * @returns `undefined` while more bytes are needed. HTTP/2 needs its whole preface of 24 bytes.
@@ -175,7 +183,10 @@ const HTTP1_REFUSAL = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRe
 /** The time that a refused client has to read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
-/** Tells a client that the gateway has too many connections, and closes the client's connection. A TLS client isn't told: the handshake costs too much. */
+/**
+ * Tells a client that the gateway has too many connections, and closes the client's connection. A TLS client
+ * isn't told: the handshake costs too much.
+ */
 function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();

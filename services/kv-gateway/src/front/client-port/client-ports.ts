@@ -79,10 +79,16 @@ export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
   #urls: ClientPortUrls = { client: [], http: [], webUi: [], metrics: [] };
-  /** The TLS options, shared by all addresses, since `--auto-tls` may generate a certificate each time they are built. */
+  /**
+   * The TLS options, shared by all addresses, since `--auto-tls` may generate a certificate each time they
+   * are built.
+   */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
-  /** The limits for connections to the metrics addresses. They are separate, so that a flood of clients can't lock out the monitoring. */
+  /**
+   * The limits for connections to the metrics addresses. They are separate, so that a flood of clients can't
+   * lock out the monitoring.
+   */
   readonly #metricsLimits: ConnectionLimits;
 
   private constructor(
@@ -165,7 +171,9 @@ export class ClientPorts {
     for (const port of this.#ports) port.stop();
   }
 
-  /** Ends all streams, waits up to `graceMs` for running requests, then closes all connections. Idempotent. */
+  /**
+   * Ends all streams, waits up to `graceMs` for running requests, then closes all connections. Idempotent.
+   */
   async stop(graceMs: number): Promise<void> {
     this.close();
     const stopped = this.#servers.map((server) => server.stop(graceMs));
@@ -239,7 +247,10 @@ export interface ClientPortServerDependencies extends Omit<GrpcServerDependencie
   readonly http: ConnectionHandler;
 }
 
-/** Serves all connections of a client port. The request decides whether it goes to gRPC or to the HTTP API, not the version of HTTP. */
+/**
+ * Serves all connections of a client port. The request decides whether it goes to gRPC or to the HTTP API,
+ * not the version of HTTP.
+ */
 export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   readonly #http1: Http1Server;
   readonly #http2: GrpcServer;
@@ -265,7 +276,9 @@ export class ClientPortServer implements ProtocolServers, AsyncDisposable {
 
   readonly http2 = (socket: Socket, isEncrypted: boolean): void => this.#http2.accept(socket, isEncrypted);
 
-  /** Takes no more requests, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */
+  /**
+   * Takes no more requests, waits up to `graceMs` for running ones, then closes all connections. Idempotent.
+   */
   async stop(graceMs: number): Promise<void> {
     await Promise.all([this.#http1.stop(graceMs), this.#http2.stop(graceMs)]);
   }

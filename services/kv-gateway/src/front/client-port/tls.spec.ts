@@ -59,7 +59,11 @@ describe("a client port with TLS", () => {
     return socket;
   }
 
-  /** Sends a request with these client options. @returns The result as text. */
+  /**
+   * Sends a request with these client options.
+   *
+   * @returns The result as text.
+   */
   async function ask(options: ConnectionOptions = {}): Promise<string> {
     const socket = client(options);
     return new Promise((resolve) => {

@@ -51,13 +51,19 @@ export interface GrpcCallDependencies {
   readonly incompleteRequests?: IncompleteRequests | undefined;
   /** The admission queue for large messages. Set if they must wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
-  /** The client under which a large message is queued. A token's user is known only after the message has arrived. */
+  /**
+   * The client under which a large message is queued. A token's user is known only after the message has
+   * arrived.
+   */
   readonly sender?: Sender;
 }
 
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
-  /** True if the handler buffers its message until the end of the requests. The message counts as incomplete until then. */
+  /**
+   * True if the handler buffers its message until the end of the requests. The message counts as incomplete
+   * until then.
+   */
   readonly buffersMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
@@ -65,7 +71,10 @@ export interface GrpcCallHandler {
   cancel(): void;
 }
 
-/** The size from which a buffered message counts as incomplete. A smaller one takes less memory than its stream, and counting it would slow down all calls. */
+/**
+ * The size from which a buffered message counts as incomplete. A smaller one takes less memory than its
+ * stream, and counting it would slow down all calls.
+ */
 const COUNTED_BYTES_MIN = 1024;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
@@ -234,7 +243,10 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 }
 
-/** The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the response itself. */
+/**
+ * The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the
+ * response itself.
+ */
 export const SEND_BYTES_MAX = 2 ** 31 - 1;
 
 /**

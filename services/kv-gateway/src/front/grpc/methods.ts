@@ -55,7 +55,8 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
   const next = (): void =>
     parts.next((part) => {
       if (!call.isOpen) return parts.close();
-      // grpc-go reports any end of a stream within a message as INTERNAL, and clients give up. After a lost connection they read again.
+      // grpc-go reports any end of a stream within a message as INTERNAL, and clients give up. After a lost
+      // connection they read again.
       if (part.kind === "lost")
         return begun && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
       if (!begun) {

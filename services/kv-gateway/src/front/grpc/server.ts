@@ -65,7 +65,10 @@ export interface GrpcServerDependencies {
   readonly meters: CallMeters;
   readonly failed: FailureListener;
   readonly nonGrpcHandler: NonGrpcHandler;
-  /** Checks the `Origin` of a call, which gRPC-web calls have. If it returns false, the call goes to `nonGrpcHandler`, which refuses it. */
+  /**
+   * Checks the `Origin` of a call, which gRPC-web calls have. If it returns false, the call goes to
+   * `nonGrpcHandler`, which refuses it.
+   */
   readonly isOriginAllowed?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
@@ -86,19 +89,22 @@ interface RegisteredMethod {
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
 /**
- * How many calls a client may reset, at once and per second. Attackers flood HTTP/2 servers with resets. But clients with short deadlines
- * also reset many calls when a leader is lost.
+ * How many calls a client may reset, at once and per second. Attackers flood HTTP/2 servers with resets. But
+ * clients with short deadlines also reset many calls when a leader is lost.
  */
 const RESET_RATE_LIMIT = { burst: 10_000, perSecond: 2000 };
 const STREAMS_MAX = 20_000;
 /** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_UNLIMITED = 2 ** 32 - 1;
-/** Added to the deadline of a method, so that the gRPC server notices a late call first and answers with gRPC's own error. */
+/**
+ * Added to the deadline of a method, so that the gRPC server notices a late call first and answers with
+ * gRPC's own error.
+ */
 const DEADLINE_MARGIN_MS = 1000;
 
 /**
- * Serves the gRPC calls of HTTP/2 connections, and passes all other requests to `nonGrpcHandler`. This server does not listen: `ClientPort`
- * hands it connections, plain or already inside TLS.
+ * Serves the gRPC calls of HTTP/2 connections, and passes all other requests to `nonGrpcHandler`. This server
+ * does not listen: `ClientPort` hands it connections, plain or already inside TLS.
  */
 export class GrpcServer implements AsyncDisposable {
   readonly #methods = new Map<string, RegisteredMethod>();

@@ -54,8 +54,8 @@ export interface HttpApiDependencies {
 }
 
 /**
- * A JSON body may be larger than the largest gRPC message by this factor. Base64 needs 1.33, and the rest is for field names. In a stream
- * the limit holds for each JSON object.
+ * A JSON body may be larger than the largest gRPC message by this factor. Base64 needs 1.33, and the rest is
+ * for field names. In a stream the limit holds for each JSON object.
  */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
@@ -169,5 +169,8 @@ const VERSIONS = utf8(
   }),
 );
 
-/** `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni parses them. */
+/**
+ * `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni
+ * parses them.
+ */
 const versionPage: HttpHandler = (_request, response) => sendJson(response, 200, VERSIONS);

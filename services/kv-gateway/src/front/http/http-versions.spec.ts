@@ -31,7 +31,8 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
   }
 }
 
-// Every kind of request must work with every kind of connection: the request decides who answers it, not the connection.
+// Every kind of request must work with every kind of connection: the request decides who answers it, not the
+// connection.
 describe.each([
   ["HTTP/1.1", "http"],
   ["HTTP/2", "http"],

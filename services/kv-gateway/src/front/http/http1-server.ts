@@ -18,11 +18,14 @@ const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
 ]);
 
 /**
- * How long a connection without a request is kept. It is long, so that clients close their idle connections first. If the server closed
- * first, a request could already be on its way and would fail.
+ * How long a connection without a request is kept. It is long, so that clients close their idle connections
+ * first. If the server closed first, a request could already be on its way and would fail.
  */
 const KEEP_ALIVE_MS = 5 * 60_000;
-/** How long a half-closed connection is kept while nothing is sent on it. Its client may still read the response, or may be gone: the server can't tell. */
+/**
+ * How long a half-closed connection is kept while nothing is sent on it. Its client may still read the
+ * response, or may be gone: the server can't tell.
+ */
 const HALF_CLOSED_MS = 1000;
 
 /** Serves HTTP/1. It does not listen: `ClientPort` hands it connections. */
@@ -80,7 +83,8 @@ export class Http1Server implements AsyncDisposable {
       this.#running -= 1;
       this.#checkStopped?.();
     });
-    // While the server stops, it closes each connection after the response. Otherwise new requests could keep it running.
+    // While the server stops, it closes each connection after the response. Otherwise new requests could keep
+    // it running.
     if (this.#checkStopped !== undefined) response.shouldKeepAlive = false;
     this.handler(request, response, (request.socket as Partial<TLSSocket>).encrypted === true);
   }

@@ -19,8 +19,9 @@ const CLOSE = [0x7d, 0x5d]; // } ]
 const WHITESPACE = [0x20, 0x0a, 0x0d, 0x09];
 
 /**
- * Cuts a stream of bytes into JSON objects. Between them may be whitespace. The splitter looks only at brackets and strings, and the
- * JSON parser finds other faults. These bytes never occur inside a multi-byte character, so a chunk may end anywhere.
+ * Cuts a stream of bytes into JSON objects. Between them may be whitespace. The splitter looks only at
+ * brackets and strings, and the JSON parser finds other faults. These bytes never occur inside a multi-byte
+ * character, so a chunk may end anywhere.
  */
 export class JsonSplitter {
   #buffered: Uint8Array[] = [];

@@ -4,7 +4,11 @@ import type { HttpRequest } from "@quorate/http-server";
 import { IncompleteRequests } from "@quorate/memory";
 import { readBody } from "./request";
 
-/** Reads a body of four bytes, of which `sent` comes with the headers. Its end never comes. @returns What is known after the time limit. */
+/**
+ * Reads a body of four bytes, of which `sent` comes with the headers. Its end never comes.
+ *
+ * @returns What is known after the time limit.
+ */
 async function resultsOf(sent: string, version: 1 | 2): Promise<unknown[]> {
   const time = new VirtualTime();
   const head = { headers: { "content-length": "4" }, complete: false, ...(version === 1 && { socket: {} }) };

@@ -30,7 +30,10 @@ export interface RouteDependencies {
   readonly largeRequests?: LargeRequests | undefined;
 }
 
-/** Matches `Prefer: handling=strict`, the standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
+/**
+ * Matches `Prefer: handling=strict`, the standard way to ask a server to refuse what it could ignore (RFC
+ * 7240, section 4.4).
+ */
 const PREFER_STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
 
 /** What a route sets for all its calls. */
@@ -44,8 +47,8 @@ export interface RouteOptions {
 type RequestHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
 
 /**
- * Reads the deadline, the token and the other options of a call. As in grpc-gateway, gRPC metadata has the prefix `Grpc-Metadata-`, and
- * the deadline is in `Grpc-Timeout`.
+ * Reads the deadline, the token and the other options of a call. As in grpc-gateway, gRPC metadata has the
+ * prefix `Grpc-Metadata-`, and the deadline is in `Grpc-Timeout`.
  *
  * @returns An error text if a header is malformed.
  */
@@ -71,16 +74,23 @@ export function clientAddressOf({ clientAddress, socket }: RequestHead): string 
   return clientAddress ?? formatAddress(socket ?? {});
 }
 
-/** The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client has disconnected. */
+/**
+ * The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client
+ * has disconnected.
+ */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
 /**
- * A body that is too large is read and discarded, up to this many times the limit. So a client that reads only after it has sent everything
- * gets the error. The connection of a client that sends even more is closed.
+ * A body that is too large is read and discarded, up to this many times the limit. So a client that reads
+ * only after it has sent everything gets the error. The connection of a client that sends even more is
+ * closed.
  */
 const DISCARD_FACTOR = 4;
 
-/** Leaves a large body in its socket until the admission queue admits it, and keeps its slot until the response is sent. */
+/**
+ * Leaves a large body in its socket until the admission queue admits it, and keeps its slot until the
+ * response is sent.
+ */
 export function awaitAdmission(
   request: HttpRequest,
   response: HttpResponse,
@@ -129,7 +139,8 @@ export function readBody(
     chunks.length = 0;
   };
   const incompleteRequest: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
-  // Node's parser of HTTP/1 ends a body when it has this length. One of HTTP/2 stays open until its client ends it.
+  // Node's parser of HTTP/1 ends a body when it has this length. One of HTTP/2 stays open until its client
+  // ends it.
   const contentLength = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
   request.on("data", (chunk: Buffer) => {
     bytes += chunk.length;

@@ -13,7 +13,8 @@ export function httpStatusOf({ code }: GrpcStatus): number {
 }
 
 /**
- * Sends an error in the formats of all etcd versions: clients of 3.5 and earlier read `error`, later ones `message` and `code`.
+ * Sends an error in the formats of all etcd versions: clients of 3.5 and earlier read `error`, later ones
+ * `message` and `code`.
  */
 export function sendError(
   response: HttpResponse,

@@ -15,7 +15,10 @@ export interface RpcRoutes {
   stop(): void;
 }
 
-/** Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a method. */
+/**
+ * Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a
+ * method.
+ */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
   const createHandler = ({ name }: DeclaredRpc): HttpHandler => {

@@ -28,8 +28,8 @@ const END = Symbol("end of the requests");
 export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
 
 /**
- * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The response has a line `{"result":…}` for
- * each response, and a last line `{"error":…}` after a failure.
+ * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The response
+ * has a line `{"result":…}` for each response, and a last line `{"error":…}` after a failure.
  *
  * @param name The full name of the method, such as `etcdserverpb.Watch/Watch`
  */
@@ -67,12 +67,17 @@ interface HttpStreamDependencies {
   readonly incompleteRequests: IncompleteRequests;
 }
 
-/** One streaming call over HTTP. Invariant: after the stream ends, no method of its `StreamCall` is called. */
+/**
+ * One streaming call over HTTP. Invariant: after the stream ends, no method of its `StreamCall` is called.
+ */
 class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
-  /** One chunk may hold thousands of small objects. Those after a pause wait here, and so does the end of the requests. */
+  /**
+   * One chunk may hold thousands of small objects. Those after a pause wait here, and so does the end of the
+   * requests.
+   */
   readonly #unread = new Deque<string | typeof END>();
   #call: StreamCall | undefined;
   #open = true;
@@ -215,7 +220,10 @@ function toParseFailure(type: string, error: unknown): RequestFailure {
   return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
-/** Encodes a stream's error line with the fields of all etcd versions: 3.5 and earlier send the first four, later versions the last ones. */
+/**
+ * Encodes a stream's error line with the fields of all etcd versions: 3.5 and earlier send the first four,
+ * later versions the last ones.
+ */
 function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
   const httpCode = httpStatusOf(status);

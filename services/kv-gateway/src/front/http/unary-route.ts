@@ -24,7 +24,8 @@ import {
 } from "./request";
 
 /**
- * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
+ * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send
+ * different ones.
  *
  * @param name The full name of the method, such as `etcdserverpb.KV/Range`
  */
@@ -78,7 +79,10 @@ function sendOutcome(
   });
 }
 
-/** Produces and sends a long JSON text as fast as the client reads it. Other work gets a turn of the event loop after each chunk. */
+/**
+ * Produces and sends a long JSON text as fast as the client reads it. Other work gets a turn of the event
+ * loop after each chunk.
+ */
 function sendText(response: HttpResponse, json: ChunkedJson): void {
   response.on("close", () => json.close());
   beginStream(response, 200);
@@ -93,7 +97,10 @@ function sendText(response: HttpResponse, json: ChunkedJson): void {
   next();
 }
 
-/** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
+/**
+ * Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another
+ * request.
+ */
 function sendRequestTimeout(response: HttpResponse): void {
   const status = toClientStatus(
     definiteFailure("malformed", "http: the request body did not arrive in time"),

@@ -2,7 +2,9 @@
 export interface WebUiCode {
   readonly script: string;
   readonly style: string;
-  /** The script that decodes and compares values. The web UI fetches it for the first view that shows values. */
+  /**
+   * The script that decodes and compares values. The web UI fetches it for the first view that shows values.
+   */
   readonly decoder: string;
 }
 

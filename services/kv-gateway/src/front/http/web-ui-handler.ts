@@ -6,7 +6,8 @@ import type { WebUiCode } from "./web-ui-code";
 const DECODER_PATH = "/web-ui-decoder.js";
 
 /**
- * Serves the web UI to browsers at `/`, and its second script. All other requests go to `fallback`, so programs get etcd's 404 there.
+ * Serves the web UI to browsers at `/`, and its second script. All other requests go to `fallback`, so
+ * programs get etcd's 404 there.
  *
  * @param load Called at the first request of a browser, since most members never get one.
  */
@@ -36,7 +37,8 @@ function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler 
 <body><noscript>This page needs JavaScript.</noscript><script>${script}</script></body>
 </html>
 `);
-  // The browser runs only these two scripts, and refuses to make markup of any string. So a stored value can't become code.
+  // The browser runs only these two scripts, and refuses to make markup of any string. So a stored value
+  // can't become code.
   const policy = [
     "default-src 'none'",
     `script-src ${cspHash(script)} ${cspHash(decoder)}`,

@@ -28,7 +28,10 @@ export interface NatsMethod {
   readonly service: ApiService;
   readonly method: string;
   readonly call: ApiMethod;
-  /** The message names, for JSON. `undefined`: only protobuf is taken, because JSON would only wrap encoded bytes. */
+  /**
+   * The message names, for JSON. `undefined`: only protobuf is taken, because JSON would only wrap encoded
+   * bytes.
+   */
   readonly json: JsonMessages | undefined;
   /** The name in gRPC, if there is one. */
   readonly rpc?: string;
@@ -95,8 +98,9 @@ export function natsMethods(
 }
 
 /**
- * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the users that the gateway
- * knows. If authentication was just turned on, the batch passes without a caller, so its calls are checked for "keys" again.
+ * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the
+ * users that the gateway knows. If authentication was just turned on, the batch passes without a caller, so
+ * its calls are checked for "keys" again.
  */
 function guardedInBatch(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
   const guarded = guardedMethod(permission, method, login);
@@ -106,8 +110,8 @@ function guardedInBatch(permission: Permission, method: ApiMethod, login: Authen
 }
 
 /**
- * Returns what discovery announces of a service: the fields of each request, by the name of its message, and of the messages in it. A
- * newer client sends a new field only if all gateways know it.
+ * Returns what discovery announces of a service: the fields of each request, by the name of its message, and
+ * of the messages in it. A newer client sends a new field only if all gateways know it.
  */
 export function requestFieldsOf(methods: readonly NatsMethod[]): Readonly<Record<string, string>> {
   const requests = methods.flatMap(({ json }) => (json === undefined ? [] : [json.request]));

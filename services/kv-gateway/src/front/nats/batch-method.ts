@@ -5,7 +5,10 @@ import { type ApiMethod, type CallContext, fail, PACED_BYTES_MIN } from "../../c
 import { isBudgeted } from "../../call/routed-call";
 import { BatchResponseCollector, type BatchMemory, toFailedResponse } from "./batch-response-collector";
 
-/** Serves `kv.batch`: many independent calls in one message. Each is validated, sent and completed like a single call. The response to the message waits for all of them. */
+/**
+ * Serves `kv.batch`: many independent calls in one message. Each is validated, sent and completed like a
+ * single call. The response to the message waits for all of them.
+ */
 export function batchMethod(
   methodOf: (kind: BatchCall["kind"]) => ApiMethod,
   memory: BatchMemory,
@@ -35,7 +38,8 @@ export function batchMethod(
       });
     }
     const collector = new BatchResponseCollector(calls.length, context, memory, done);
-    // A physical compaction waits until earlier responses are read, so these must not stay unread until it completes.
+    // A physical compaction waits until earlier responses are read, so these must not stay unread until it
+    // completes.
     const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, index) => {
       methodOf(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>

@@ -91,7 +91,8 @@ describe("batches of small calls with large responses", () => {
     const stalled = jest.spyOn(transport, "publishPaced").mockReturnValue(true);
     const responses = bench.ask(Array.from({ length: batches }, () => puts(calls)));
     for (let turn = 0; turn < 200; turn += 1) await bench.step();
-    // Besides the budget, there is memory for short responses, for writes, and for the first parts of those that wait.
+    // Besides the budget, there is memory for short responses, for writes, and for the first parts of those
+    // that wait.
     expect(bench.leader.sentPartBytes).toBeLessThan(1.75 * BUDGET);
     const waiting = [...stalled.mock.calls];
     stalled.mockRestore();

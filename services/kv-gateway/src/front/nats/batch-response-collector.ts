@@ -1,7 +1,12 @@
 /**
  * Builds the response to a batch, which is one message with the responses to all its calls.
  *
- * A thousand small calls may each return a large value. If each response reserved memory from the budget for large responses as it arrives, some half-finished batches could fill that budget and wait for each other. So large responses stay *unread* at their members, and are only measured. Once all calls have completed, the size of the batch's response is known. It then waits for all its memory at once. A response that is too large for one message needs no such memory: the client fetches it in parts, and the responses are read as it does.
+ * A thousand small calls may each return a large value. If each response reserved memory from the budget for
+ * large responses as it arrives, some half-finished batches could fill that budget and wait for each other.
+ * So large responses stay *unread* at their members, and are only measured. Once all calls have completed,
+ * the size of the batch's response is known. It then waits for all its memory at once. A response that is too
+ * large for one message needs no such memory: the client fetches it in parts, and the responses are read as
+ * it does.
  */
 import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
 import { encodeBatchEntryHead, encodeBatchResponse, type BatchCallResult } from "@quorate/protocol";
@@ -28,7 +33,10 @@ import {
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
-/** A batch starts to read no further response while this many bytes are being read. A member holds several copies of a response during that time. */
+/**
+ * A batch starts to read no further response while this many bytes are being read. A member holds several
+ * copies of a response during that time.
+ */
 const READING_BYTES_MAX = 1024 * 1024;
 
 /** The memory accounting that all batches of a gateway share. */
@@ -36,7 +44,10 @@ export class BatchMemory {
   /** The bytes of the responses that batches buffer until they are sent. Unread responses don't count. */
   bufferedBytes = 0;
 
-  /** @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too many requests". */
+  /**
+   * @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too
+   *   many requests".
+   */
   constructor(
     readonly bufferedBytesMax: number,
     readonly delivery: Pick<LargeResponseDelivery, "reserveForJoining" | "acquireStreamingSlot">,
@@ -92,7 +103,8 @@ export class BatchResponseCollector {
       return toFailedResponse(definiteFailure("too-many-requests"));
     this.#bufferedBytes += bytes.length;
     this.memory.bufferedBytes += bytes.length;
-    // Without a memory handle, the bytes are valid only during this callback. A small response may be a view of much more memory.
+    // Without a memory handle, the bytes are valid only during this callback. A small response may be a view
+    // of much more memory.
     if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
     if (this.#responses.length === 1) {
@@ -175,7 +187,10 @@ export class BatchResponseCollector {
 type Chunk = Uint8Array | PartFetcher;
 type AcquireSlot = (admitted: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
-/** Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client that has given up sends none. */
+/**
+ * Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client
+ * that has given up sends none.
+ */
 class BatchResponseStream implements AnswerStream {
   #index = 0;
   #slot: Pick<MemoryReservation, "release"> | undefined;

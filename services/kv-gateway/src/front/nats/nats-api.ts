@@ -58,7 +58,10 @@ const QUEUE_GROUP = SERVICE_QUEUE.gateway;
 /** The services that gateways answer. `watch` belongs to the watch-fanout. */
 const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
 
-/** The services for which a client may stick to one gateway. The calls of the others are always load-balanced: each gateway has limits of its own for locks, elections and logins. */
+/**
+ * The services for which a client may stick to one gateway. The calls of the others are always load-balanced:
+ * each gateway has limits of its own for locks, elections and logins.
+ */
 const STICKY_SERVICES: readonly ApiService[] = ["kv", "lease"];
 
 /** The services with methods that a member can serve without a quorum. */
@@ -82,10 +85,12 @@ export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwn
 type Handler = (message: InboundMessage, caller: NatsCaller) => void;
 
 /**
- * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that the broker's service discovery shows.
+ * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that the broker's service
+ * discovery shows.
  *
- * Each service has one subscription to `<service>.*`. One subscription for each method and one for unknown methods would not work: the
- * broker picks any matching subscription of the queue group, so unknown methods would get half of all calls.
+ * Each service has one subscription to `<service>.*`. One subscription for each method and one for unknown
+ * methods would not work: the broker picks any matching subscription of the queue group, so unknown methods
+ * would get half of all calls.
  */
 export class NatsApi {
   #handle: ServiceHandle | undefined;
@@ -101,7 +106,10 @@ export class NatsApi {
     private readonly affinity: ClientAffinity = {},
   ) {}
 
-  /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
+  /**
+   * Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes
+   * again once it is back.
+   */
   async start(): Promise<void> {
     this.#handle = await this.transport.serve({
       name: SERVICE_NAME.gateway,
@@ -151,7 +159,8 @@ export class NatsApi {
     }
     return (message, countError) => {
       const { reply } = message;
-      // Without a reply subject the caller could not tell a failed call from a lost one, so it is not carried out.
+      // Without a reply subject the caller could not tell a failed call from a lost one, so it is not carried
+      // out.
       if (reply === undefined) return;
       const caller = { reply, takesParts: takesParts(message), countError };
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
@@ -201,7 +210,8 @@ export class NatsApi {
         caller,
         definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`),
       );
-    // Each client's first write gets this response. So it counts as no call, and is neither audited nor limited.
+    // Each client's first write gets this response. So it counts as no call, and is neither audited nor
+    // limited.
     const epoch = stamp && this.affinity.epoch?.();
     if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = parseAuthorization(headerOf(message.headers, "authorization"));
@@ -217,8 +227,8 @@ export class NatsApi {
       traceparent,
       responseBytesMax: caller.takesParts ? undefined : wholeBytesMax,
     };
-    // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The payload may be a Buffer, and
-    // `slice` would not copy that.
+    // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The
+    // payload may be a Buffer, and `slice` would not copy that.
     call(new Uint8Array(message.payload), context, (outcome) =>
       this.#respond(name, caller, json?.headers, outcome),
     );
@@ -289,7 +299,10 @@ function headerText(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
 }
 
-/** The encoding of a request and of its response. In "text-json" bytes are text, in "json" they are base64 as in etcd. */
+/**
+ * The encoding of a request and of its response. In "text-json" bytes are text, in "json" they are base64 as
+ * in etcd.
+ */
 export type ContentType = "protobuf" | "json" | "text-json";
 
 const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([

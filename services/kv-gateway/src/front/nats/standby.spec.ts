@@ -11,7 +11,10 @@ import { NatsApi } from "./nats-api";
 const REPEAT_MS = 5100;
 const HOURS = Number(process.env["RECIPE_HOURS"] ?? 0.5);
 const METHODS = ["lock.lock", "election.campaign"];
-/** What the counter, the configuration, the worker and the registry ask of a gateway. Their watches go to a fan-out. */
+/**
+ * What the counter, the configuration, the worker and the registry ask of a gateway. Their watches go to a
+ * fan-out.
+ */
 const OTHER_CALLS = [
   [
     "kv.txn",

@@ -28,8 +28,8 @@ const fstatAsync = promisify(fstat);
 const writeAsync = promisify(write);
 
 /**
- * A file of lines that is rotated when it is full. All lines of one turn of the event loop are written together, without
- * waiting for the disk. Lines that can't be written wait until they can.
+ * A file of lines that is rotated when it is full. All lines of one turn of the event loop are written
+ * together, without waiting for the disk. Lines that can't be written wait until they can.
  */
 export class AuditFile {
   #descriptor: number;
@@ -108,7 +108,10 @@ export class AuditFile {
     return unwrittenLines + this.#pendingLines.length;
   }
 
-  /** Writes the pending lines synchronously at exit. An unexpected error ends the process at once, but its last entries matter most. */
+  /**
+   * Writes the pending lines synchronously at exit. An unexpected error ends the process at once, but its
+   * last entries matter most.
+   */
   readonly #onExit = (): void => {
     // A chunk of which a part is written ends within a line.
     if (this.#chunk !== undefined && this.#written > 0) return;
@@ -210,7 +213,10 @@ export class AuditFile {
     });
   }
 
-  /** Handles a file that somebody has deleted, renamed or truncated. Writing then resumes at the start of a line. */
+  /**
+   * Handles a file that somebody has deleted, renamed or truncated. Writing then resumes at the start of a
+   * line.
+   */
   async #checkFile(chunk: Buffer): Promise<void> {
     const { path } = this.options;
     const current = await stat(path).catch(ignoreNotFound);

@@ -8,7 +8,10 @@ export interface AuditFilterOptions {
   readonly requests: readonly string[];
   /** Users whose requests are left out. */
   readonly exceptUsers: readonly string[];
-  /** Only requests for keys with these prefixes, formatted by `keyText`. Requests without keys are not affected. Empty: all. */
+  /**
+   * Only requests for keys with these prefixes, formatted by `keyText`. Requests without keys are not
+   * affected. Empty: all.
+   */
   readonly prefixes: readonly string[];
 }
 

@@ -8,8 +8,8 @@ import { ListenError, listenOn } from "@quorate/http-server";
 const SOCKET_PATH_BYTES_MAX = 100;
 
 /**
- * Keeps other processes from writing the same audit log. The lock is a socket on which this process listens, so it ends with the process,
- * however that ends.
+ * Keeps other processes from writing the same audit log. The lock is a socket on which this process listens,
+ * so it ends with the process, however that ends.
  *
  * @param path The absolute path of the audit log.
  * @throws {AuditLogError} Another process writes it.

@@ -14,7 +14,10 @@ export type NewEntry = Omit<AuditEntry, "time" | "gateway" | "n" | "part">;
 
 /** The approximate size of a key's other fields in an entry. */
 const KEY_FIELDS_BYTES = 80;
-/** The limit for the keys of one entry, in bytes. A request with more has several entries, so that no key is left out and no entry is larger than 64 KiB. */
+/**
+ * The limit for the keys of one entry, in bytes. A request with more has several entries, so that no key is
+ * left out and no entry is larger than 64 KiB.
+ */
 const ENTRY_KEY_BYTES_MAX = 32 * 1024 + KEY_FIELDS_BYTES;
 /** A request with fewer keys fits into one entry, whatever they are. */
 const ALWAYS_FITTING_KEYS = 5;

@@ -9,7 +9,10 @@ export interface AuditQuery {
   /** A key prefix, in the same format. */
   readonly prefix?: string;
   readonly user?: string;
-  /** The name of an operation, such as `DeleteRange`, or what it did with a key, such as `delete`. Case doesn't count. */
+  /**
+   * The name of an operation, such as `DeleteRange`, or what it did with a key, such as `delete`. Case
+   * doesn't count.
+   */
   readonly operation?: string;
   /** True: only refused requests. */
   readonly denied?: boolean;

@@ -8,7 +8,9 @@ import { slicesBySize } from "./slices";
 
 /** What a gateway sends to somebody who searches the audit logs. `from` tells the gateways apart. */
 export type AuditMessage =
-  /** Sent at once. `member`: the home member, in hexadecimal. `members`: all members that the gateway knows. */
+  /**
+   * Sent at once. `member`: the home member, in hexadecimal. `members`: all members that the gateway knows.
+   */
   | {
       readonly kind: "searching";
       readonly from: string;

@@ -59,7 +59,10 @@ export interface DescribedOperation {
   readonly describe?: (request: Uint8Array, response: Uint8Array | undefined) => AuditedRequest;
   /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
-  /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
+  /**
+   * True: the parts of the request have entries of their own. It gets one itself only if it fails before
+   * them.
+   */
   readonly hasPartEntries?: true;
   /**
    * How a stream is recorded. Without this field, it gets its entry when it ends.
@@ -100,7 +103,10 @@ const formatId = (id: WireInt64): string => hexId(unsignedId(id));
 /** Formats the name of a lock or an election like a key, because it is a part of their keys. */
 const formatName = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
-/** What the rows of `OPERATIONS` can't say: keys, details that come from the response, and kinds that depend on the request. */
+/**
+ * What the rows of `OPERATIONS` can't say: keys, details that come from the response, and kinds that depend
+ * on the request.
+ */
 const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),

@@ -34,7 +34,10 @@ export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelec
   return (end === undefined || from < end) && (to === undefined || start < to);
 }
 
-/** Returns the exclusive end of an entry's range. A truncated key or end stands for all keys with that prefix, so a selection may include an entry too many, but misses none. */
+/**
+ * Returns the exclusive end of an entry's range. A truncated key or end stands for all keys with that prefix,
+ * so a selection may include an entry too many, but misses none.
+ */
 function endOf({ end, keySha256, endSha256 }: AuditedKey, from: string): string | undefined {
   if (end === undefined) return keySha256 === undefined ? `${from}\0` : prefixEnd(from);
   const to = binaryString(parseKeyText(end));

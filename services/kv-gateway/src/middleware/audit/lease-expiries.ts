@@ -6,10 +6,15 @@ import type { AuditLog } from "./audit-log";
 /** How often the gateway polls for expired leases, in milliseconds. */
 const INTERVAL_MS = 1000;
 
-/** Records the leases that expired in the audit log. No request ends them, so a gateway must poll a member. */
+/**
+ * Records the leases that expired in the audit log. No request ends them, so a gateway must poll a member.
+ */
 export class LeaseExpiries {
   #timer: Timer | undefined;
-  /** The log index up to which expired leases are recorded. All members have the same log, so any of them can be polled next. */
+  /**
+   * The log index up to which expired leases are recorded. All members have the same log, so any of them can
+   * be polled next.
+   */
   #recordedUpTo = 0;
   #isClosed = false;
 

@@ -46,7 +46,11 @@ class Bench {
     });
   }
 
-  /** Calls an operation that has this outcome. @returns What the caller gets. */
+  /**
+   * Calls an operation that has this outcome.
+   *
+   * @returns What the caller gets.
+   */
   call(
     name: string,
     request: Uint8Array,
@@ -366,7 +370,8 @@ describe("a bug in the audit of a request", () => {
   });
 });
 
-// Goal: no value, password or token gets into the log. Method: all requests that can have one, with secrets in all places.
+// Goal: no value, password or token gets into the log. Method: all requests that can have one, with secrets
+// in all places.
 describe("the secrets in requests", () => {
   const SECRET = "hunter2-hunter2-hunter2";
   const secret = utf8(SECRET);

@@ -88,7 +88,8 @@ export class RequestAudit {
           firstRequest ??= request;
           if (!this.#mustRefuse(operation, request) || !addsWatcher(operation, request))
             return stream.receive(request);
-          // Clients give up a watcher that is refused by itself, but they open a stream again after UNAVAILABLE.
+          // Clients give up a watcher that is refused by itself, but they open a stream again after
+          // UNAVAILABLE.
           stream.cancel();
           sink.end(definiteFailure("audit-log-behind"));
         },
@@ -144,7 +145,9 @@ function abandonable(pending: Abandonable, onAbandon: () => void): Abandonable {
   };
 }
 
-/** One audited request in flight. It gets one entry, when its outcome is known or its caller has disconnected. */
+/**
+ * One audited request in flight. It gets one entry, when its outcome is known or its caller has disconnected.
+ */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
   #hasParts = false;
@@ -186,7 +189,10 @@ class AuditedCall implements CallObserver {
     this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /** Called when an endless stream sends a response. After the first one, only the loss of its permission gets a further entry. */
+  /**
+   * Called when an endless stream sends a response. After the first one, only the loss of its permission gets
+   * a further entry.
+   */
   onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
     this.#finish(request, { outcome: "ok" });

@@ -24,17 +24,25 @@ interface Waiter {
   readonly done: () => void;
 }
 
-/** How long a request that must work without a quorum waits for one. It is short so that the web UI shows a lost member within two seconds. */
+/**
+ * How long a request that must work without a quorum waits for one. It is short so that the web UI shows a
+ * lost member within two seconds.
+ */
 const RECENT_TIMEOUT_MS = 250;
 /** How long a watch in a cluster without users waits for a quorum. */
 const NO_USERS_TIMEOUT_MS = 1000;
 /** How long a login for a health token waits for a quorum. */
 const LOGIN_TIMEOUT_MS = 1000;
 const RETRY_MS = 100;
-/** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
+/**
+ * How often the users and roles are read. A gateway learns of a change by another gateway within this time.
+ */
 const REFRESH_MS = 2000;
 
-/** This gateway's cache of the users and roles. Callers choose how fresh they must be. No method treats an unknown state as "authentication is off". */
+/**
+ * This gateway's cache of the users and roles. Callers choose how fresh they must be. No method treats an
+ * unknown state as "authentication is off".
+ */
 export class AuthView {
   #encodedState: Uint8Array = EMPTY_BYTES;
   #access: AccessControl | undefined;
@@ -46,7 +54,10 @@ export class AuthView {
   #isClosed = false;
   /** The cluster's id; 0 until a member has responded. */
   clusterId = 0n;
-  /** Is called with the quota digest of each response, once the cluster version supports quotas. So following them needs no reads of its own. */
+  /**
+   * Is called with the quota digest of each response, once the cluster version supports quotas. So following
+   * them needs no reads of its own.
+   */
   onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(
@@ -69,19 +80,29 @@ export class AuthView {
     return this.#access;
   }
 
-  /** Calls `listener` after each change of users or roles, and when authentication is turned on or off. Returns a function that unsubscribes. */
+  /**
+   * Calls `listener` after each change of users or roles, and when authentication is turned on or off.
+   * Returns a function that unsubscribes.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Provides the last known users and roles, or else those of any member. That is enough for requests that members check again. */
+  /**
+   * Provides the last known users and roles, or else those of any member. That is enough for requests that
+   * members check again.
+   */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
-  /** Provides the users and roles that the home member has applied, or else the leader. This needs no round of heartbeats. For checking a login it is as good as {@link recent}, because a change that affects logins waits for {@link whenAllApplied}. */
+  /**
+   * Provides the users and roles that the home member has applied, or else the leader. This needs no round of
+   * heartbeats. For checking a login it is as good as {@link recent}, because a change that affects logins
+   * waits for {@link whenAllApplied}.
+   */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
@@ -94,7 +115,10 @@ export class AuthView {
     });
   }
 
-  /** Waits until each member has applied all acknowledged writes. A member that is too slow for {@link recent} is skipped. */
+  /**
+   * Waits until each member has applied all acknowledged writes. A member that is too slow for {@link recent}
+   * is skipped.
+   */
   whenAllApplied(done: () => void): void {
     const members = this.directory.knownMembers;
     let pendingCount = members.length;
@@ -152,8 +176,8 @@ export class AuthView {
   }
 
   /**
-   * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who wait share one read. As in
-   * etcd, a cluster without users needs no quorum for it.
+   * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who
+   * wait share one read. As in etcd, a cluster without users needs no quorum for it.
    *
    * @param version A version that is fresh enough, too.
    * @returns A function that ends the wait.
@@ -253,7 +277,8 @@ export class AuthView {
             definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`),
           );
         }
-        // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
+        // Older users come from a member that lags, or from a restored cluster. Only a linearizable read
+        // tells which.
         const isOlder = this.knows(authVersionOf(received.access.state) + 1);
         if (!isOlder || (reader === "linearizable" && before === this.#access))
           this.#update(received.access, received.row);

@@ -51,7 +51,10 @@ function changed(state: AuthState, ...commands: readonly AuthCommand[]): AuthSta
   return commands.reduce((before, command) => changeAuth(before, command) as AuthState, state);
 }
 
-/** A gateway whose members know `applied`, while a majority knows `acknowledged`. `undefined`: they don't answer. */
+/**
+ * A gateway whose members know `applied`, while a majority knows `acknowledged`. `undefined`: they don't
+ * answer.
+ */
 class Bench {
   readonly time = new VirtualTime();
   readonly parts = testGateway({ clock: this.time, scheduler: this.time }, { watchStreamWatchersMax: 5000 });

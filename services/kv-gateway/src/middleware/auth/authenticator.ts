@@ -17,7 +17,10 @@ export class Authenticator {
     private readonly wallClock: () => number,
   ) {}
 
-  /** Whether the gateway must authenticate the caller. It needn't if the caller has no credentials, and the members will refuse the request if authentication is on. */
+  /**
+   * Whether the gateway must authenticate the caller. It needn't if the caller has no credentials, and the
+   * members will refuse the request if authentication is on.
+   */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || requiredFreshness(permission) !== "known")
       return true;
@@ -43,7 +46,10 @@ export class Authenticator {
     );
   }
 
-  /** Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once, except after a start or a change. */
+  /**
+   * Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once,
+   * except after a start or a change.
+   */
   identify(
     context: CallContext,
     freshness: Freshness,

@@ -18,7 +18,10 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
   "invalid-auth-token",
 ]);
 
-/** Wraps a method so that it admits only callers with `permission`, and passes their identity on to the members. */
+/**
+ * Wraps a method so that it admits only callers with `permission`, and passes their identity on to the
+ * members.
+ */
 export function guardedMethod(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, done) => {
@@ -40,7 +43,10 @@ interface GuardedRequest {
 class GuardedCall implements Abandonable {
   #call: Abandonable | undefined;
   #isAbandoned = false;
-  /** The freshness of the last check. With "current", the users and roles come from a linearizable read, so a refusal is final. */
+  /**
+   * The freshness of the last check. With "current", the users and roles come from a linearizable read, so a
+   * refusal is final.
+   */
   #freshness: Freshness = "known";
 
   constructor(
@@ -97,7 +103,8 @@ class GuardedCall implements Abandonable {
     if (refusal !== undefined) {
       // The member may lag behind a change that admits the caller.
       if (this.#freshness === "applied") return this.#check("recent");
-      // Checks that need no leader have tried a quorum already. Without one, the refusal must not wait for it.
+      // Checks that need no leader have tried a quorum already. Without one, the refusal must not wait for
+      // it.
       const isFinal = this.#freshness === "current" || this.#needsNoLeader;
       return isFinal ? refuse(refusal) : this.#check("current");
     }
@@ -116,7 +123,10 @@ class GuardedCall implements Abandonable {
 
 const NO_REQUEST = new Uint8Array(0);
 
-/** Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the members. */
+/**
+ * Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the
+ * members.
+ */
 export function guardedStream(
   permission: Permission,
   method: StreamMethod,

@@ -1,7 +1,11 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { AuthState, User } from "@quorate/auth";
 
-/** Without a leader, nobody can confirm that a password is still valid. A login can then request a health token, which is based on the last known users. That token only allows reading the members' health, and lets root start a failover. */
+/**
+ * Without a leader, nobody can confirm that a password is still valid. A login can then request a health
+ * token, which is based on the last known users. That token only allows reading the members' health, and lets
+ * root start a failover.
+ */
 
 const TOKEN_TTL_MS = 3_600_000;
 const TOKEN_PATTERN = /^health\.([\w-]*)\.(\d{1,16})\.[\w-]{43}$/;
@@ -15,7 +19,9 @@ export function healthToken(state: AuthState, user: User, now: number): string {
   return signToken(state, user, now + TOKEN_TTL_MS);
 }
 
-/** Verifies a health token and returns its user, or `undefined` if it is of another kind, forged or expired. */
+/**
+ * Verifies a health token and returns its user, or `undefined` if it is of another kind, forged or expired.
+ */
 export function userOfHealthToken(state: AuthState, token: string, now: number): string | undefined {
   const [, name = "", expiresAt] = TOKEN_PATTERN.exec(token) ?? [];
   const user = state.users.get(Buffer.from(name, "base64url").toString());
@@ -25,7 +31,10 @@ export function userOfHealthToken(state: AuthState, token: string, now: number):
   return actual.length === expected.length && timingSafeEqual(actual, expected) ? user.name : undefined;
 }
 
-/** Builds and signs a token. A restored cluster has no token key before its first login, so the password hash is a part of the secret too. */
+/**
+ * Builds and signs a token. A restored cluster has no token key before its first login, so the password hash
+ * is a part of the secret too.
+ */
 function signToken({ tokenKey }: AuthState, { name, passwordHash }: User, expiresAt: number): string {
   const payload = `health.${Buffer.from(name).toString("base64url")}.${expiresAt}`;
   return `${payload}.${createHmac("sha256", `${tokenKey} ${passwordHash}`).update(payload).digest("base64url")}`;

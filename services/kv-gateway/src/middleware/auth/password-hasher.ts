@@ -43,7 +43,10 @@ interface WaitingTask {
   readonly done: (result: string | boolean | undefined) => void;
 }
 
-/** Hashes passwords in a pool of threads, which leaves half of the CPUs to other work. Clients are queued fairly. */
+/**
+ * Hashes passwords in a pool of threads, which leaves half of the CPUs to other work. Clients are queued
+ * fairly.
+ */
 export class PasswordHasher {
   readonly #threadsMax = Math.min(THREADS_MAX, Math.max(1, Math.floor(availableParallelism() / 2)));
   readonly #waiting = new FairQueue<WaitingTask>();
@@ -144,8 +147,8 @@ const PREFIX_CHARACTERS = 7;
 const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
 
 /**
- * Returns a hash with which the password of an unknown user is compared, so that the time of the response doesn't tell who exists. It costs as
- * much as that of some user, always the same one for a name.
+ * Returns a hash with which the password of an unknown user is compared, so that the time of the response
+ * doesn't tell who exists. It costs as much as that of some user, always the same one for a name.
  */
 export function dummyHashFor(name: string, users: Iterable<User>): string {
   const prefixes = Array.from(users, ({ passwordHash }) => passwordHash.slice(0, PREFIX_CHARACTERS)).filter(

@@ -41,7 +41,10 @@ export function failureFor(permission: Permission, failure: RequestFailure): Req
   return permission === "recipe" ? { ...failure, indirect: true } : failure;
 }
 
-/** Returns why the caller may not call an operation, or `undefined` if it may. The permission `keys` is left to the members, which know the store. */
+/**
+ * Returns why the caller may not call an operation, or `undefined` if it may. The permission `keys` is left
+ * to the members, which know the store.
+ */
 export function checkPermission(
   permission: Permission,
   request: Uint8Array,

@@ -8,7 +8,10 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The most connections at once from one IP address. */
   readonly addressConnectionsMax: number;
-  /** True for connections of the monitoring. They are still served when too few file descriptors are left for clients. */
+  /**
+   * True for connections of the monitoring. They are still served when too few file descriptors are left for
+   * clients.
+   */
   readonly isForMonitoring?: boolean;
 }
 
@@ -25,9 +28,15 @@ const ADDRESS_FRACTION_MAX = 0.9;
 /** The fraction of all connections that may be pending: accepted, but without their first bytes yet. */
 const PENDING_FRACTION_MAX = 0.25;
 const PENDING_MAX = 5000;
-/** Every client gets this time for its first bytes, since thousands of real ones may connect at the same moment after a restart. */
+/**
+ * Every client gets this time for its first bytes, since thousands of real ones may connect at the same
+ * moment after a restart.
+ */
 const PENDING_MS_MIN = 1000;
-/** How many refused clients may be sent an error at the same time. Each keeps a file descriptor open for a moment. */
+/**
+ * How many refused clients may be sent an error at the same time. Each keeps a file descriptor open for a
+ * moment.
+ */
 const REFUSED_MAX = 100;
 
 /** Counts the connections of clients at all ports of a gateway, and decides which ones are served. */
@@ -35,7 +44,10 @@ export class ConnectionLimits {
   readonly #addressMax: number;
   readonly #pendingMax: number;
   readonly #byAddress = new Map<string, number>();
-  /** Connections whose clients haven't sent enough to know the protocol, with their start. The oldest come first. */
+  /**
+   * Connections whose clients haven't sent enough to know the protocol, with their start. The oldest come
+   * first.
+   */
   readonly #pending = new Map<Socket, Instant>();
   #count = 0;
   #refused = 0;
@@ -82,7 +94,10 @@ export class ConnectionLimits {
     return "served";
   }
 
-  /** Marks a connection as pending until its first bytes arrive. If too many are pending, or the connection limit is reached, the oldest pending one is disconnected: real clients send at once. */
+  /**
+   * Marks a connection as pending until its first bytes arrive. If too many are pending, or the connection
+   * limit is reached, the oldest pending one is disconnected: real clients send at once.
+   */
   awaitFirstBytes(socket: Socket): void {
     this.#pending.set(socket, this.clock.now());
     if (this.#pending.size > this.#pendingMax) this.#dropOldestPending();
@@ -116,7 +131,10 @@ export class ConnectionLimits {
     return false;
   }
 
-  /** Reserves a file descriptor. A dropped connection frees its own only a moment later, so the new one borrows from the reserve. */
+  /**
+   * Reserves a file descriptor. A dropped connection frees its own only a moment later, so the new one
+   * borrows from the reserve.
+   */
   #reserveDescriptor(socket: Socket): boolean {
     if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
@@ -131,7 +149,10 @@ export class ConnectionLimits {
   }
 }
 
-/** The fraction of a process's file descriptors that client connections may use. The rest is for the store, the broker and other members. */
+/**
+ * The fraction of a process's file descriptors that client connections may use. The rest is for the store,
+ * the broker and other members.
+ */
 const CONNECTIONS_FRACTION = 0.75;
 
 /** Returns how many connections the process can serve, by the files that the system lets it open. */

@@ -8,7 +8,10 @@ import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod } from "../../cal
 export interface FirstChecks {
   /** The most entries in all lists of a request. */
   readonly entriesMax: number;
-  /** Is called with an exception that reading a request has caused. That request fails, and the gateway keeps serving. */
+  /**
+   * Is called with an exception that reading a request has caused. That request fails, and the gateway keeps
+   * serving.
+   */
   readonly onBug: (error: unknown) => void;
 }
 

@@ -1,12 +1,18 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit, type RateLimitOptions } from "@quorate/fair";
 
-/** The rate limit for wrong passwords of one user from one address. The user can still log in from elsewhere, and from that address a second after the last wrong password. */
+/**
+ * The rate limit for wrong passwords of one user from one address. The user can still log in from elsewhere,
+ * and from that address a second after the last wrong password.
+ */
 const USER_FAILURES: RateLimitOptions = { burst: 10, perSecond: 1 };
 /** The rate limit for wrong passwords from one address, for all users. */
 const ADDRESS_FAILURES: RateLimitOptions = { burst: 100, perSecond: 5 };
 
-/** Slows down password guessing. Logins with the right password are never limited, as `etcdctl --user` logs in for each command. */
+/**
+ * Slows down password guessing. Logins with the right password are never limited, as `etcdctl --user` logs in
+ * for each command.
+ */
 export class LoginAttempts {
   readonly #byUser = new RateLimit(USER_FAILURES);
   readonly #byAddress = new RateLimit(ADDRESS_FAILURES);

@@ -20,7 +20,10 @@ export interface QuotaGuardDependencies {
   readonly watchersByUser: () => ReadonlyMap<string, number>;
 }
 
-/** Enforces the quotas that the replicated state can't decide, rates and watchers, together with the other gateways. */
+/**
+ * Enforces the quotas that the replicated state can't decide, rates and watchers, together with the other
+ * gateways.
+ */
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
@@ -62,7 +65,10 @@ export class QuotaGuard {
     this.watchers.close();
   }
 
-  /** Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. One that misses the notification learns of it within seconds. */
+  /**
+   * Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. One that
+   * misses the notification learns of it within seconds.
+   */
   withBroadcast(change: "set" | "remove", method: ApiMethod): ApiMethod {
     return (request, context, done) =>
       method(request, context, (outcome) => {

@@ -10,12 +10,16 @@ import {
 import { encodeQuotaQuery, quotaDefinitionFromWire } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
-/** The pause after a reload, for each page that it read. Without it, the gateway would reload all quotas continually while thousands are being set. */
+/**
+ * The pause after a reload, for each page that it read. Without it, the gateway would reload all quotas
+ * continually while thousands are being set.
+ */
 const PAUSE_MS_PER_PAGE = 150;
 
 /**
- * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the users returns the quotas' digest, so
- * a change at another gateway is known as soon as a change of users is. The quotas are read only if the digest differs.
+ * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the
+ * users returns the quotas' digest, so a change at another gateway is known as soon as a change of users is.
+ * The quotas are read only if the digest differs.
  */
 export class QuotaView {
   /** `innermost(key)` finds the quotas of a key. Both tables are replaced when the quotas are read again. */
@@ -51,7 +55,9 @@ export class QuotaView {
     this.#readFrom(EMPTY_BYTES, []);
   }
 
-  /** Applies a change of a quota without a reload, and keeps the object. A quota without limits was removed. */
+  /**
+   * Applies a change of a quota without a reload, and keeps the object. A quota without limits was removed.
+   */
   applyChange(quota: QuotaDefinition): void {
     this.#changesDuringReload?.push(quota);
     const before = this.#digest;

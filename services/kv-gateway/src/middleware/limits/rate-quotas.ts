@@ -29,7 +29,11 @@ const PUBLISH_DELAY_MS = 20;
 /** A rate without use for this long is forgotten, once its debt is paid. */
 const IDLE_MS = 10_000;
 
-/** Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also takes from its token buckets what the others have admitted. So a rate holds for the cluster: what several gateways admit at the same moment becomes a debt that all wait for. */
+/**
+ * Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also takes
+ * from its token buckets what the others have admitted. So a rate holds for the cluster: what several
+ * gateways admit at the same moment becomes a debt that all wait for.
+ */
 export class RateQuotas {
   /** The rates in use. */
   readonly #rates = new Map<string, Rate>();
@@ -50,7 +54,10 @@ export class RateQuotas {
     return rate && this.#tryCharge(new Map([[rate, 1]]));
   }
 
-  /** Counts the puts of a write, or returns the failure if it is over a quota. A refused write counts against none of its quotas. */
+  /**
+   * Counts the puts of a write, or returns the failure if it is over a quota. A refused write counts against
+   * none of its quotas.
+   */
   admitWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
     const costs: Costs = new Map();
     this.#addCosts(costs, write, caller);
@@ -64,7 +71,10 @@ export class RateQuotas {
     return costs.size > 0;
   }
 
-  /** Counts the values that a completed write has stored beyond those of its request. Later writes wait for that debt. */
+  /**
+   * Counts the values that a completed write has stored beyond those of its request. Later writes wait for
+   * that debt.
+   */
   charge(rewrittenValues: readonly RewrittenValue[], caller: Caller | undefined): void {
     const costs: Costs = new Map();
     for (const { key, bytes } of rewrittenValues) this.#addPut(costs, key, bytes, caller);
@@ -107,7 +117,10 @@ export class RateQuotas {
     for (const [id, rate] of this.#rates) if (rate.isIdle(now)) this.#rates.delete(id);
   }
 
-  /** Adds the costs of an operation. The gateway can't know which branch of a transaction will run, so the costlier one counts. */
+  /**
+   * Adds the costs of an operation. The gateway can't know which branch of a transaction will run, so the
+   * costlier one counts.
+   */
   #addCosts(costs: Costs, operation: RequestOp, caller: Caller | undefined): void {
     if (operation.kind === "put") {
       const { key, value } = operation.request;
@@ -183,7 +196,10 @@ class Rate {
     this.#bucket = new RateLimit({ burst: limit, perSecond: limit });
   }
 
-  /** Returns the time until the bucket has one token, which admits a write of any size. Otherwise small writes would starve a large one. */
+  /**
+   * Returns the time until the bucket has one token, which admits a write of any size. Otherwise small writes
+   * would starve a large one.
+   */
   waitMs(now: number): number {
     return this.#bucket.waitMs("", now);
   }
@@ -204,7 +220,10 @@ class Rate {
     return this.#previous;
   }
 
-  /** Returns the failure for an exceeded rate. The reported usage is what the bucket lacks: its full size, plus the debt. */
+  /**
+   * Returns the failure for an exceeded rate. The reported usage is what the bucket lacks: its full size,
+   * plus the debt.
+   */
   refusal(now: number): RequestFailure {
     const { subject, name, limit } = this;
     const waitMs = this.waitMs(now);

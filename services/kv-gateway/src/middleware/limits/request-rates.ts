@@ -24,7 +24,10 @@ export interface RequestRatesDependencies {
 
 const TXN = "etcdserverpb.KV/Txn";
 
-/** Rate-limits the requests of users and connections, by flags or by quotas. A burst may have as many requests as one second. */
+/**
+ * Rate-limits the requests of users and connections, by flags or by quotas. A burst may have as many requests
+ * as one second.
+ */
 export class RequestRates {
   readonly #userLimit: RateLimit | undefined;
   readonly #connectionLimit: RateLimit | undefined;
@@ -102,7 +105,10 @@ export class RequestRates {
   }
 }
 
-/** Whether a transaction is a conditional delete, as Kubernetes and locks send it. It may read the key if the condition fails. */
+/**
+ * Whether a transaction is a conditional delete, as Kubernetes and locks send it. It may read the key if the
+ * condition fails.
+ */
 function isConditionalDelete(txn: TxnRequest | undefined): boolean {
   if (txn === undefined || txn.success.length === 0) return false;
   return (

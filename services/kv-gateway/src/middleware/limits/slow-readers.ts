@@ -24,23 +24,41 @@ export interface Backlog {
 interface ReaderState {
   readonly connection: ReaderConnection;
   readonly backlog: Backlog;
-  /** The unsent bytes at the last check. `sentBytes` is from that check too. `stalledMs` is for how long the client has read nothing; a stall of this process doesn't count. */
+  /**
+   * The unsent bytes at the last check. `sentBytes` is from that check too. `stalledMs` is for how long the
+   * client has read nothing; a stall of this process doesn't count.
+   */
   bytes: number;
   sentBytes: number;
   stalledMs: number;
 }
 
-/** The interval between checks while the memory of unread responses is needed. `IDLE_CHECK_MS` applies otherwise. */
+/**
+ * The interval between checks while the memory of unread responses is needed. `IDLE_CHECK_MS` applies
+ * otherwise.
+ */
 const CHECK_MS = 100;
 const IDLE_CHECK_MS = 500;
-/** The backlog from which a client can count as stalled. A stream stops writing at about this many unsent bytes, and buffers the rest itself. */
+/**
+ * The backlog from which a client can count as stalled. A stream stops writing at about this many unsent
+ * bytes, and buffers the rest itself.
+ */
 const STALLED_BYTES_MIN = 8 * 1024;
-/** The limit for a small backlog. Small backlogs are mostly those of watchers: no budget counts them, and thousands fill up within a second. */
+/**
+ * The limit for a small backlog. Small backlogs are mostly those of watchers: no budget counts them, and
+ * thousands fill up within a second.
+ */
 const SMALL_BACKLOG_BYTES = 512 * 1024;
-/** How long a client may read nothing, by the size of its backlog: while memory is `full`, and while it is `needed` because it is short or other responses wait for it. */
+/**
+ * How long a client may read nothing, by the size of its backlog: while memory is `full`, and while it is
+ * `needed` because it is short or other responses wait for it.
+ */
 const STALL_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
-/** Disconnects clients that have stopped reading their responses, but only when their memory is needed. Watchers resume where they were. */
+/**
+ * Disconnects clients that have stopped reading their responses, but only when their memory is needed.
+ * Watchers resume where they were.
+ */
 export class SlowReaders {
   readonly #readers = new Set<ReaderState>();
   #timer: Timer | undefined;

@@ -8,18 +8,28 @@ import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
 
-/** The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`. */
+/**
+ * The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`.
+ */
 const PACE = { bytes: 512 * 1024, ms: 10 };
-/** Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait. */
+/**
+ * Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait.
+ */
 const RANGE_STREAMS_MAX = 2;
 
-/** Slows streams down while the process is short of memory. It never stops them: the memory may be held by leases or watchers, and stay short. */
+/**
+ * Slows streams down while the process is short of memory. It never stops them: the memory may be held by
+ * leases or watchers, and stay short.
+ */
 export class StreamPacer {
   /** The running range streams that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
   /** The callbacks that start the waiting range streams. */
   readonly #waiting = new FairQueue<() => void>();
-  /** The callbacks that resume the streams which wait for the next interval. `#sentBytes` counts the bytes of the current one. */
+  /**
+   * The callbacks that resume the streams which wait for the next interval. `#sentBytes` counts the bytes of
+   * the current one.
+   */
   readonly #paused = new Set<() => void>();
   #sentBytes = 0;
   #isBeginning = false;
@@ -75,7 +85,11 @@ export class StreamPacer {
     };
   }
 
-  /** Wraps a sink with the pacing. One turn of the event loop may send an event to thousands of watchers. While memory is short they are spread over several intervals, so that the sockets free some memory in between. */
+  /**
+   * Wraps a sink with the pacing. One turn of the event loop may send an event to thousands of watchers.
+   * While memory is short they are spread over several intervals, so that the sockets free some memory in
+   * between.
+   */
   #paced(sink: StreamSink, resume: () => void, ended: () => void): StreamSink {
     const sent = (bytes: number, isReading: boolean): boolean => {
       this.memory.recordAllocation(bytes);
@@ -111,7 +125,8 @@ export class StreamPacer {
   }
 
   #beginWaiting(): void {
-    // A stream may end while it starts, which calls this again. The loop that already runs then starts the next one.
+    // A stream may end while it starts, which calls this again. The loop that already runs then starts the
+    // next one.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     try {

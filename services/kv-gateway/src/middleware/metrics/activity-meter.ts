@@ -60,7 +60,10 @@ class CurrentSecond {
   constructor(readonly at: number) {}
 }
 
-/** Counts the requests of clients second by second. It needs no timer: the next request or report ends a second. */
+/**
+ * Counts the requests of clients second by second. It needs no timer: the next request or report ends a
+ * second.
+ */
 export class ActivityMeter implements CallListener {
   /** Seconds from the arrival of a request until it was sent to a member, and from then until its end. */
   readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };

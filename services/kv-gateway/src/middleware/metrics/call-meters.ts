@@ -11,7 +11,10 @@ import { RequestDurations, requestTypeOf } from "./request-durations";
 const RPC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
 const NATS_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
 
-/** The meters of a gateway, one for each method. HTTP/JSON calls count as gRPC calls, because etcd's JSON gateway makes gRPC calls. */
+/**
+ * The meters of a gateway, one for each method. HTTP/JSON calls count as gRPC calls, because etcd's JSON
+ * gateway makes gRPC calls.
+ */
 export class CallMeters {
   readonly #rpcs = new Map<string, CallMeter>();
   readonly #durations = new Map<string, RequestDurations>();
@@ -65,7 +68,10 @@ export class CallMeters {
     return new CallMeter(NATS_NAMES, { service, method }, this.#dependenciesOf(rpc));
   }
 
-  /** Returns the dependencies of a method's meter. As in etcd, the durations of a request type are exported from its first call on. */
+  /**
+   * Returns the dependencies of a method's meter. As in etcd, the durations of a request type are exported
+   * from its first call on.
+   */
   #dependenciesOf(rpc: string): CallMeterDependencies {
     const type = requestTypeOf(rpc);
     if (type === undefined) return this.dependencies;
@@ -92,7 +98,10 @@ function grpcTypeLabel({ requestStream, responseStream }: RpcSchema): string {
 export interface CallMetricNames {
   readonly prefix: string;
   readonly codeLabel: string;
-  /** Shows every code with 0 before it occurs, so that `rate()` doesn't miss the first failure. Otherwise only OK. */
+  /**
+   * Shows every code with 0 before it occurs, so that `rate()` doesn't miss the first failure. Otherwise only
+   * OK.
+   */
   readonly showsAllCodes: boolean;
 }
 

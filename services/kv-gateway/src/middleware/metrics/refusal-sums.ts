@@ -40,7 +40,8 @@ export class RefusalSums {
   }
 
   /**
-   * Returns the sums that have grown, as timeline events. They are returned again until `markReported` is called.
+   * Returns the sums that have grown, as timeline events. They are returned again until `markReported` is
+   * called.
    *
    * @param counterId Differs between gateways, and between their starts.
    */

@@ -1,7 +1,10 @@
 import { DISK_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
-/** etcd's types of requests, by the name of their method. Whether a Txn only reads is known after routing, so `ActivityMeter` times those. */
+/**
+ * etcd's types of requests, by the name of their method. Whether a Txn only reads is known after routing, so
+ * `ActivityMeter` times those.
+ */
 const REQUEST_TYPES = new Map([
   ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
   ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),

@@ -4,7 +4,10 @@ type MutableLoad = { -readonly [field in keyof NamedLoad]: NamedLoad[field] };
 
 const NAMES_MAX = 1000;
 
-/** Counts requests by name in bounded memory. With too many names it forgets the quieter half, so busy names stay exact. */
+/**
+ * Counts requests by name in bounded memory. With too many names it forgets the quieter half, so busy names
+ * stay exact.
+ */
 export class Tally {
   readonly #byName = new Map<string, MutableLoad>();
 

@@ -1,5 +1,6 @@
-// The gateway decides once for each request whether it is sampled, before any check can refuse it. Everything further down only asks
-// whether the call's context has a `trace`. So neither the steps of an unsampled request nor the gateway's own calls begin a trace.
+// The gateway decides once for each request whether it is sampled, before any check can refuse it. Everything
+// further down only asks whether the call's context has a `trace`. So neither the steps of an unsampled
+// request nor the gateway's own calls begin a trace.
 import type { KeyRange } from "@quorate/mvcc";
 import { batchOperation, decodeBatchRequest, spanNameOf, tryDecode } from "@quorate/protocol";
 import { parseTraceContext, type Tracer } from "@quorate/telemetry";
@@ -12,7 +13,10 @@ import { ServerSpan, type TracedOperation, type TracingOptions } from "./server-
 const SERVER_SPAN_OPTIONS = { kind: "server" } as const;
 const WATCH_OPERATION: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
 
-/** Gives each sampled request a span, whatever its protocol. Without tracing, it returns the methods as they are. */
+/**
+ * Gives each sampled request a span, whatever its protocol. Without tracing, it returns the methods as they
+ * are.
+ */
 export class RequestTraces {
   constructor(
     private readonly options: TracingOptions,
@@ -35,7 +39,10 @@ export class RequestTraces {
     };
   }
 
-  /** The calls of a batch have their own spans and sampling decisions. This adds their spans if the whole batch is refused. */
+  /**
+   * The calls of a batch have their own spans and sampling decisions. This adds their spans if the whole
+   * batch is refused.
+   */
   batch(method: ApiMethod): ApiMethod {
     if (!this.tracer.enabled) return method;
     return (request, context, done) =>
@@ -83,7 +90,10 @@ export class RequestTraces {
     };
   }
 
-  /** Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it fails before any response. */
+  /**
+   * Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it
+   * fails before any response.
+   */
   #traceEarlyFailure(operation: TracedOperation, method: StreamMethod): StreamMethod {
     return (context, sink) =>
       method(

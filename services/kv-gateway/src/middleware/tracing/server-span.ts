@@ -26,12 +26,15 @@ export interface TracedOperation {
   readonly name: string;
 }
 
-/** The failures of requests that were refused because decoding them costs too much. Tracing must not decode them either. */
+/**
+ * The failures of requests that were refused because decoding them costs too much. Tracing must not decode
+ * them either.
+ */
 const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
 /**
- * The span of one sampled request, with the attributes of OpenTelemetry's conventions for RPC and databases. A failure appears only
- * by its code, because its text may quote a key or a value. No method throws.
+ * The span of one sampled request, with the attributes of OpenTelemetry's conventions for RPC and databases.
+ * A failure appears only by its code, because its text may quote a key or a value. No method throws.
  */
 export class ServerSpan implements CallTrace {
   readonly context: TraceContext;

@@ -67,7 +67,8 @@ export function auditCommand(): Command {
 
 async function withSource<T>(flags: Flags, action: (source: AuditSource) => Promise<T>): Promise<T> {
   if (flags.file !== undefined) return await action(fileSource(flags.file.map((path) => resolve(path))));
-  // In this command, --user filters the entries and isn't a login. The broker authenticates the administrator by a secret.
+  // In this command, --user filters the entries and isn't a login. The broker authenticates the administrator
+  // by a secret.
   const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;

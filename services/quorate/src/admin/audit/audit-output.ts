@@ -32,7 +32,10 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
   return parts.filter((part) => part !== "").join("  ");
 }
 
-/** Describes the caller of an entry. An expired lease has no caller, so the client that granted it is named instead. */
+/**
+ * Describes the caller of an entry. An expired lease has no caller, so the client that granted it is named
+ * instead.
+ */
 function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
     const grant = grants.get(entry.lease ?? "");

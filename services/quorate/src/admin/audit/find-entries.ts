@@ -13,14 +13,18 @@ export interface AuditQueryResult {
 /** The maximum number of entries that are read to find out which lease a key had. */
 const HISTORY_MAX = 100_000;
 
-/** Finds the entries that match a query. A query for keys also finds the lease expiries and revocations that deleted them. */
+/**
+ * Finds the entries that match a query. A query for keys also finds the lease expiries and revocations that
+ * deleted them.
+ */
 export async function findEntries(query: AuditQuery, source: AuditSource): Promise<AuditQueryResult> {
   const { key, prefix } = query;
   if (key === undefined && prefix === undefined) {
     const { entries, warnings } = await source(query);
     return toResult(entries, query, warnings);
   }
-  // The other filters are applied afterwards, because a key's lease may have been attached by another user, or long ago.
+  // The other filters are applied afterwards, because a key's lease may have been attached by another user,
+  // or long ago.
   const range = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
   const keyResult = await source({ ...range, limit: HISTORY_MAX });
   const leases = attachedLeases(keyResult.entries);

@@ -31,7 +31,10 @@ interface Responder {
   isDone: boolean;
 }
 
-/** One scatter-gather search: publishes the query, and collects entries until all gateways are done or have timed out. */
+/**
+ * One scatter-gather search: publishes the query, and collects entries until all gateways are done or have
+ * timed out.
+ */
 class GatewaySearch {
   readonly #responders = new Map<string, Responder>();
   /** All members that any responding gateway knows of. */
@@ -92,7 +95,10 @@ class GatewaySearch {
     this.#endIfComplete();
   }
 
-  /** The members whose gateway has not responded. It is empty if a gateway without a member has responded, because then the responses don't show which members are missing. */
+  /**
+   * The members whose gateway has not responded. It is empty if a gateway without a member has responded,
+   * because then the responses don't show which members are missing.
+   */
   get #unresponsiveMembers(): readonly string[] {
     const responders = [...this.#responders.values()];
     const respondingMembers = new Set(responders.map(({ member }) => member));

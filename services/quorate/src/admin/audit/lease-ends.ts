@@ -11,7 +11,8 @@ export function attachedLeases(entries: readonly AuditEntry[]): readonly string[
 }
 
 /**
- * Finds out which keys were deleted when their lease expired or was revoked. The audit entry for that names only the lease, so this replays the earlier entries to learn which keys were attached to it.
+ * Finds out which keys were deleted when their lease expired or was revoked. The audit entry for that names
+ * only the lease, so this replays the earlier entries to learn which keys were attached to it.
  *
  * @param entries All entries of the keys.
  * @param leaseEntries The grants, revocations and expiries of their leases.
@@ -45,7 +46,10 @@ class Attachments {
   readonly #keysByLease = new Map<string, Set<string>>();
   /** All keys in byte order, so that a range deletion visits only the keys in its range. */
   readonly #sortedKeys: readonly { readonly key: string; readonly start: string }[];
-  /** One flag for each of `#sortedKeys`: 1 if the key is attached now. A sorted list of only the attached keys would have to move all later keys on each insert. */
+  /**
+   * One flag for each of `#sortedKeys`: 1 if the key is attached now. A sorted list of only the attached keys
+   * would have to move all later keys on each insert.
+   */
   readonly #attached: Buffer;
 
   /** @param keys All keys that will ever be attached. */

@@ -29,7 +29,10 @@ export function agentCommand(): Command {
     });
 }
 
-/** Returns the environment variables with which the agent reaches the cluster on this machine, including the member's secret for backup agents. */
+/**
+ * Returns the environment variables with which the agent reaches the cluster on this machine, including the
+ * member's secret for backup agents.
+ */
 async function localClusterVariables(dataDir: string | undefined): Promise<Record<string, string>> {
   const { servers, cluster, flags } = await resolveClusterAddress(
     dataDir === undefined ? {} : { dataDir },

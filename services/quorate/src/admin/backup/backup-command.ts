@@ -46,7 +46,8 @@ function listCommand(): Command {
           process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        // A backup whose data this user may not read, or whose data are archived, may still be intact. That is no reason to fail.
+        // A backup whose data this user may not read, or whose data are archived, may still be intact. That
+        // is no reason to fail.
         const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
         if (
           missingBackups !== undefined ||

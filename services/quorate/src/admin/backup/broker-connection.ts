@@ -15,7 +15,9 @@ import { withDiscoveredLogin } from "../../connection/connection";
 import { DeniedRequest } from "../../connection/denied-request";
 import { brokerError } from "../../connection/unreachable-broker";
 
-/** The longest wait for the next progress message of a running backup. Hashing a large store takes minutes. */
+/**
+ * The longest wait for the next progress message of a running backup. Hashing a large store takes minutes.
+ */
 const PROGRESS_TIMEOUT_MS = 330_000;
 
 /** The backup that `quorate backup now` requests. */
@@ -23,7 +25,9 @@ export interface BackupNowRequest {
   readonly full: boolean;
   /** The backup is made even if the target has lost the earlier ones. */
   readonly beginAnew?: true | undefined;
-  /** The rate limit for reading from the member. May be `Infinity`. Default: the rate of scheduled backups. */
+  /**
+   * The rate limit for reading from the member. May be `Infinity`. Default: the rate of scheduled backups.
+   */
   readonly bytesPerSecond: number | undefined;
 }
 
@@ -104,7 +108,8 @@ export class BrokerConnection implements AsyncDisposable {
     { full, beginAnew, bytesPerSecond }: BackupNowRequest,
     progress: (notice: BackupNotice) => void,
   ): Promise<BackupNotice> {
-    const { bytesPerSecondMax = Infinity } = await this.status("--target"); // fails at once if no agent is active
+    // Fails at once if no agent is active.
+    const { bytesPerSecondMax = Infinity } = await this.status("--target");
     if ((bytesPerSecond ?? 0) > bytesPerSecondMax)
       printWarning(
         `The agent's --bytes-per-second limits the backup to ${sizeText(bytesPerSecondMax)} a second`,
@@ -145,7 +150,10 @@ export class BrokerConnection implements AsyncDisposable {
   }
 }
 
-/** Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the user. */
+/**
+ * Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the
+ * user.
+ */
 function reportIfDenied(
   denied: DeniedRequest,
   logFields: Readonly<Record<string, unknown>> | undefined,

@@ -17,7 +17,9 @@ export interface FoundTarget extends BackupAccess {
 }
 
 /**
- * Finds the backup target of the cluster that the flags select: that of its active agent, or else the one in the settings of `quorate init`. The caller will open the target's files, so on a member's machine root switches to the member's user.
+ * Finds the backup target of the cluster that the flags select: that of its active agent, or else the one in
+ * the settings of `quorate init`. The caller will open the target's files, so on a member's machine root
+ * switches to the member's user.
  *
  * @throws {CommandError} There is neither an agent nor such a setting.
  */
@@ -37,12 +39,16 @@ export async function findTarget(flags: ConnectionFlags & { readonly from?: stri
   }
 }
 
-/** Returns the OS user that runs the cluster's member on this machine, if this command runs as root. It doesn't matter with whose secret root logs in. */
+/**
+ * Returns the OS user that runs the cluster's member on this machine, if this command runs as root. It
+ * doesn't matter with whose secret root logs in.
+ */
 async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const installed = findInstallation(flags);
   if (installed !== undefined && "owner" in installed) return installed.owner;
-  const address = await resolveClusterAddress(flags).catch(() => undefined); // the request to the agent will report the error
+  // The request to the agent will report the error.
+  const address = await resolveClusterAddress(flags).catch(() => undefined);
   const path = address?.flags.brokerCredentials;
   if (path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)) return ownerOf(path);
   const member = readableMember();
@@ -66,7 +72,10 @@ async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   return { ...accessOfAgent(status, findInstallation(flags)?.backups), cluster: connection.cluster, status };
 }
 
-/** Returns how to open the agent's target from this machine. The agent reports paths on its own machine. If such a file doesn't exist here, the installed copy is used instead. */
+/**
+ * Returns how to open the agent's target from this machine. The agent reports paths on its own machine. If
+ * such a file doesn't exist here, the installed copy is used instead.
+ */
 export function accessOfAgent(status: AgentStatus, installed: BackupAccess | undefined): BackupAccess {
   const { encryptionKeyFile: keyFile, s3Files, last } = status;
   const existsLocally = (path: string | undefined): boolean => path !== undefined && existsSync(path);

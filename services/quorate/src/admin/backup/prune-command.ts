@@ -32,7 +32,10 @@ interface PruneFlags extends StoreFlags, Partial<Record<`keep${Capitalize<keyof 
   readonly yes?: boolean;
 }
 
-/** `quorate backup prune`: removes what no agent removes by itself. It writes nothing, so it works in a full target. */
+/**
+ * `quorate backup prune`: removes what no agent removes by itself. It writes nothing, so it works in a full
+ * target.
+ */
 export function pruneCommand(): Command {
   const command = storeCommand("prune")
     .description("remove the backups of other histories, or old backups; shows its plan first")
@@ -85,7 +88,8 @@ async function prune(
       );
   if (planned.length === 0 || flags.dryRun === true) return;
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
-  // While the prompt was open, an agent may have built on one of these backups, or a backup that is to stay may have been lost. So plan again.
+  // While the prompt was open, an agent may have built on one of these backups, or a backup that is to stay
+  // may have been lost. So plan again.
   const stillPlanned = planRemoval(await repository.list(() => false), policy, flags).filter(({ id }) =>
     ids.includes(id),
   );
@@ -147,7 +151,10 @@ function requireHistory(histories: readonly History<Manifest>[], id: string): Hi
   }
 }
 
-/** Returns the retention policy from the `--keep-*` flags, or `undefined` if there are none. Omitted flags have the agent's defaults. */
+/**
+ * Returns the retention policy from the `--keep-*` flags, or `undefined` if there are none. Omitted flags
+ * have the agent's defaults.
+ */
 function parseRetentionPolicy(flags: PruneFlags): RetentionPolicy | undefined {
   const {
     keepLast: last,

@@ -10,7 +10,10 @@ import { UnusableBackupsError } from "./verify-backups";
 /** How long to wait for a refused connection. A closed port refuses within one round trip. */
 const PORT_PROBE_TIMEOUT_MS = 300;
 
-/** Waits for a verification, and reports its outcome to the cluster, where the web UI and `quorate events` show it. */
+/**
+ * Waits for a verification, and reports its outcome to the cluster, where the web UI and `quorate events`
+ * show it.
+ */
 export async function reportVerification(
   flags: StoreFlags,
   repository: BackupRepository,
@@ -35,7 +38,8 @@ export async function reportVerification(
   if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
   // Backups are often verified while no cluster runs, and the command's result must not depend on one.
   await verification.then(
-    // The `nats` package never closes its socket to a broker that hangs. Setting an exit code makes the process exit anyway.
+    // The `nats` package never closes its socket to a broker that hangs. Setting an exit code makes the
+    // process exit anyway.
     (verified) => record(true, [verified]).catch(() => void (process.exitCode = 0)),
     async (error: unknown) => {
       await recordFailure(error).catch(() => undefined);
@@ -44,7 +48,10 @@ export async function reportVerification(
   );
 }
 
-/** Returns true if no broker's port is open. This is faster than a NATS connection, which would retry for two seconds. */
+/**
+ * Returns true if no broker's port is open. This is faster than a NATS connection, which would retry for two
+ * seconds.
+ */
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
   const { servers } = await resolveClusterAddress(flags, "backup");
   const options = { timeoutMs: PORT_PROBE_TIMEOUT_MS, signal: new AbortController().signal };

@@ -36,7 +36,10 @@ export function storeCommand(name: string): Command {
     );
 }
 
-/** What the cluster knows about its backup target: which backups should be there, and which history is its own. */
+/**
+ * What the cluster knows about its backup target: which backups should be there, and which history is its
+ * own.
+ */
 export interface ClusterBackupInfo {
   readonly remembered: readonly RememberedBackup[];
   /** The history of the running cluster, if its agent has answered. */
@@ -59,7 +62,8 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = target?.cluster ?? (await resolveClusterName(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may belong to another cluster.
+  // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may
+  // belong to another cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
   const running = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
   const remembered = await findRememberedBackups(
@@ -68,14 +72,16 @@ export async function withRepository<T>(
     running,
   );
   const ownBackups = filterByCluster(remembered, cluster);
-  // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been replaced since.
+  // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been
+  // replaced since.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
   const history = target?.status?.histories?.own ?? reportedByAgent?.history;
   return await action(repository, { remembered: ownBackups, history });
 }
 
 /**
- * Returns the name of the cluster whose backups are meant. After a disaster no cluster is running that could report its name, so it is read from the blob store.
+ * Returns the name of the cluster whose backups are meant. After a disaster no cluster is running that could
+ * report its name, so it is read from the blob store.
  *
  * @throws {CommandError} The store has only backups of other clusters, or has several and none is chosen.
  */

@@ -99,7 +99,8 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   for (const manifest of manifests) {
     try {
       const link = links.get(manifest.id);
-      if (link === undefined) requireChain(manifests, manifest.id); // throws an error that names the missing backup
+      // Throws an error that names the missing backup.
+      if (link === undefined) requireChain(manifests, manifest.id);
       await repository.verify(manifest, progress).finally(() => bar.clear());
       earlierBytes += manifest.data.bytes;
       const parent = link?.previous?.backup;

@@ -56,7 +56,8 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
 }
 
 /**
- * Returns one file for the configuration block of each account. If `nsc` manages the accounts, returns one list of streams instead.
+ * Returns one file for the configuration block of each account. If `nsc` manages the accounts, returns one
+ * list of streams instead.
  *
  * @throws {CommandError} Only some of the users are managed by `nsc`.
  */

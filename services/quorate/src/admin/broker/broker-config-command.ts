@@ -72,7 +72,10 @@ interface Access {
   readonly anonymousEventPrefixes: readonly Uint8Array[] | undefined;
 }
 
-/** The NATS operator that signs the users' JWTs in operator mode: one that `nsc` manages, or one that this command creates. */
+/**
+ * The NATS operator that signs the users' JWTs in operator mode: one that `nsc` manages, or one that this
+ * command creates.
+ */
 interface Operator {
   readonly kind: "nsc" | "own";
   readonly account: string;
@@ -168,7 +171,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
     eventPrefixesOf(name)?.map(eventPrefixBytes);
-  // If the last run's files are missing, an existing credentials directory is the only sign that users may have secrets elsewhere. `nsc` keeps its users' keys itself.
+  // If the last run's files are missing, an existing credentials directory is the only sign that users may
+  // have secrets elsewhere. `nsc` keeps its users' keys itself.
   const mayHaveSecret = (name: string): boolean =>
     operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(directory));
   const secretPath = (name: string): string =>
@@ -222,7 +226,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
       );
     for (const principal of removedPrincipals(oldRights, newRights)) {
       warn(`No longer admitted: ${principal}.`);
-      // If a removed account's file still had its imports, a broker would refuse the reload, and everybody would keep their access.
+      // If a removed account's file still had its imports, a broker would refuse the reload, and everybody
+      // would keep their access.
       const imports = join(outDir, `${principal}.conf`);
       if (principal.startsWith("account-") && existsSync(imports))
         writeFileSync(imports, formatExportsAndImports(principal, []));
@@ -251,7 +256,11 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   ].join("\n");
 }
 
-/** Returns the NATS operator, or `undefined` outside operator mode. An operator that an earlier run created is used even without `--own-operator`. Otherwise a later run would seem to remove a user, but leave its JWT valid. */
+/**
+ * Returns the NATS operator, or `undefined` outside operator mode. An operator that an earlier run created is
+ * used even without `--own-operator`. Otherwise a later run would seem to remove a user, but leave its JWT
+ * valid.
+ */
 function chooseOperator(
   { operatorMode, ownOperator, account, importers }: Flags,
   outDir: string,
@@ -292,7 +301,10 @@ function configurationFiles(
   return files.map((file) => ({ ...file, isSecret: hasPasswords && file.name === "permissions.conf" }));
 }
 
-/** Returns the files for brokers in operator mode. The users' file comes last, because the next run compares its permissions with those in the newest file. */
+/**
+ * Returns the files for brokers in operator mode. The users' file comes last, because the next run compares
+ * its permissions with those in the newest file.
+ */
 function operatorFiles(
   { cluster, users, accounts }: Access,
   { kind, account }: Operator,
@@ -314,7 +326,10 @@ function keptOrNewSecret(directory: string, name: string): Pick<User, "secret" |
   return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
 }
 
-/** Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after the user. An existing user keeps its inbox, on which a process may be listening. */
+/**
+ * Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after
+ * the user. An existing user keeps its inbox, on which a process may be listening.
+ */
 function plannedCreds(directory: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = join(directory, `${name}.creds`);
   return {
@@ -342,14 +357,18 @@ function givenName({ name }: PlannedLogin): string {
   return name.slice(name.indexOf("-") + 1);
 }
 
-/** Returns a function that gives the event prefixes which the last run allowed to a name, and none for a new name. Returns `undefined` if that run had no `--events`. */
+/**
+ * Returns a function that gives the event prefixes which the last run allowed to a name, and none for a new
+ * name. Returns `undefined` if that run had no `--events`.
+ */
 function prefixesOfLastRun(
   before: Rights | undefined,
   directory: string,
   applications: readonly PlannedLogin[],
 ): ((name: string) => string[] | undefined) | undefined {
   const prefixesByName = eventPrefixesByName(before);
-  // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved to the brokers.
+  // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved
+  // to the brokers.
   for (const login of applications) {
     const recorded = readEventPrefixes(directory, login.name);
     if (recorded !== undefined) prefixesByName.set(givenName(login), recorded);
@@ -361,7 +380,8 @@ function prefixesOfLastRun(
 /**
  * Parses `--events`.
  *
- * @returns A function that gives the key prefixes whose events a name may receive. No prefix lies below another, because an account would get such an event twice.
+ * @returns A function that gives the key prefixes whose events a name may receive. No prefix lies below
+ *   another, because an account would get such an event twice.
  */
 function parseEventsFlag(
   list: string | undefined,

@@ -12,10 +12,15 @@ export const USERS_FILE = "jwt-permissions.json";
 
 /** The default of nats-server's `max_control_line`. */
 const CONTROL_LINE_BYTES = 4096;
-/** The size of a login apart from the permissions: the other claims, two signatures and the client's settings. */
+/**
+ * The size of a login apart from the permissions: the other claims, two signatures and the client's settings.
+ */
 const LOGIN_OVERHEAD_BYTES = 1536;
 
-/** Returns the permissions for each user's JWT. No user gets a response permission. It would expire, and the permissions for the inboxes already cover every response. */
+/**
+ * Returns the permissions for each user's JWT. No user gets a response permission. It would expire, and the
+ * permissions for the inboxes already cover every response.
+ */
 export function jwtUsers(
   cluster: ClusterName,
   users: readonly (PlannedLogin & { readonly inbox: string })[],
@@ -46,7 +51,10 @@ export function usersFile(users: JwtUsers): WrittenFile {
   };
 }
 
-/** Returns the script that creates the users. Their names in `nsc` begin with the cluster's, because clusters may share an account. */
+/**
+ * Returns the script that creates the users. Their names in `nsc` begin with the cluster's, because clusters
+ * may share an account.
+ */
 export function nscScript(cluster: ClusterName, account: string, users: JwtUsers): WrittenFile {
   const calls = Object.entries(users).map(([name, { pub, sub }]) => {
     const lists = { "--allow-pub": pub.allow, "--allow-sub": sub.allow, "--deny-sub": sub.deny };

@@ -1,8 +1,10 @@
 /**
- * A NATS operator with one account, for new brokers that serve only this cluster. It saves a new user from installing `nsc`.
+ * A NATS operator with one account, for new brokers that serve only this cluster. It saves a new user from
+ * installing `nsc`.
  *
- * A JWT must stop working when its user is removed or gets other permissions. A list of revocations would have to remember every earlier
- * JWT. Instead, each JWT has a signing key of its own, which is then discarded, and the account trusts only the keys of the current JWTs.
+ * A JWT must stop working when its user is removed or gets other permissions. A list of revocations would
+ * have to remember every earlier JWT. Instead, each JWT has a signing key of its own, which is then
+ * discarded, and the account trusts only the keys of the current JWTs.
  */
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -74,7 +76,8 @@ export function signUsers(
     const nats = { type: "account", version: JWT_VERSION, limits: ACCOUNT_LIMITS, signing_keys: signingKeys };
     return `${sub}: "${signNatsJwt(operator, { name, sub, iat, nats })}"`;
   };
-  // This JWT has no timestamp, so that it is the same in every run. A broker refuses a reload in which the operator has changed.
+  // This JWT has no timestamp, so that it is the same in every run. A broker refuses a reload in which the
+  // operator has changed.
   const operatorJwt = signNatsJwt(operator, {
     name: "quorate",
     sub: publicKeyOfSeed(operator),
@@ -99,7 +102,10 @@ authorization { timeout: 10 }
   };
 }
 
-/** Reads the claims of an existing `.creds` file. Refuses a file that another account has signed, because replacing it would destroy its secret. */
+/**
+ * Reads the claims of an existing `.creds` file. Refuses a file that another account has signed, because
+ * replacing it would destroy its secret.
+ */
 function readOwnClaims(path: string, accountSeed: string | undefined): UserClaims | undefined {
   if (!existsSync(path)) return undefined;
   const claims = parseClaims(readSmallFile(path).toString());

@@ -63,7 +63,10 @@ function parseRights(text: string, ownAccount: string | undefined): Rights {
   return rights;
 }
 
-/** Returns the key prefixes whose events each application and account may receive, by its name in `--events`. `undefined` means all events. */
+/**
+ * Returns the key prefixes whose events each application and account may receive, by its name in `--events`.
+ * `undefined` means all events.
+ */
 export function eventPrefixesByName(rights: Rights | undefined): Map<string, string[] | undefined> {
   const prefixesByName = new Map<string, string[] | undefined>();
   for (const [principal, granted] of rights ?? []) {
@@ -87,7 +90,10 @@ function toKeyPrefix(tokens: string): string {
   return parts.map((part) => (part === "%" ? "/" : `${part}/`)).join("");
 }
 
-/** Returns the users whose secret is new. A user's inbox is named after its login, so that part of the subjects changes. */
+/**
+ * Returns the users whose secret is new. A user's inbox is named after its login, so that part of the
+ * subjects changes.
+ */
 export function replacedSecrets(
   before: Rights,
   after: Rights,
@@ -135,6 +141,7 @@ export function narrowedUsers(before: Rights, after: Rights): string[] {
 }
 
 function covers(old: string, right: string): boolean {
-  // subjectMatches treats a final > in the subject as one token, which a * would match. So such a right is covered only by another that ends with >.
+  // subjectMatches treats a final > in the subject as one token, which a * would match. So such a right is
+  // covered only by another that ends with >.
   return old === right || ((old.endsWith(">") || !right.endsWith(">")) && subjectMatches(old, right));
 }

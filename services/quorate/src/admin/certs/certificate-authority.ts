@@ -15,7 +15,10 @@ const PEM = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----\n/g;
 /** The file mode of certificates, which everybody may read. */
 const WORLD_READABLE = 0o644;
 
-/** A CA in two files, `PATH.crt` and `PATH.key`. During a CA rotation, `PATH.crt` also contains the old CA's certificate, so that both are trusted. */
+/**
+ * A CA in two files, `PATH.crt` and `PATH.key`. During a CA rotation, `PATH.crt` also contains the old CA's
+ * certificate, so that both are trusted.
+ */
 export class CertificateAuthority {
   constructor(
     private readonly path: string,
@@ -50,13 +53,15 @@ export class CertificateAuthority {
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
     const now = new Date();
     const { cert, key } = issueCertificate({
-      // Each CA gets a unique name. Otherwise clients would check the signature of one CA with the key of another.
+      // Each CA gets a unique name. Otherwise clients would check the signature of one CA with the key of
+      // another.
       commonName: `${this.commonName} ${now.toISOString()}`,
       hosts: [],
       uses: "authority",
       validUntil: now.getTime() + days * DAY_MS,
     });
-    // The certificate is written first, so that the key on disk always has a matching certificate, even after a crash.
+    // The certificate is written first, so that the key on disk always has a matching certificate, even after
+    // a crash.
     replaceFile(`${this.path}.crt`, `${cert}${old}`, WORLD_READABLE);
     replaceFile(`${this.path}.key`, key);
   }
@@ -77,7 +82,10 @@ export class CertificateAuthority {
     return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#currentPair());
   }
 
-  /** Returns a certificate revocation list (CRL). No periodic update follows it, so it is valid as long as the CA. */
+  /**
+   * Returns a certificate revocation list (CRL). No periodic update follows it, so it is valid as long as the
+   * CA.
+   */
   revoke(serials: readonly string[]): string {
     const pair = this.#currentPair();
     return issueRevocations(

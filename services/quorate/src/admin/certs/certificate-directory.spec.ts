@@ -38,7 +38,8 @@ describe("CertificateDirectory", () => {
     expect(certificate("members/m1/peer.crt").checkIP("127.0.0.1")).toBeUndefined();
     expect(certificate("clients/app/client.crt").toLegacyObject().subject.CN).toBe("app");
     for (const name of ["members/m1/server", "members/m1/peer", "clients/app/client"])
-      readTlsFiles({ cert: join(path, `${name}.crt`), key: join(path, `${name}.key`) }); // throws if they don't match
+      // Throws if they don't match.
+      readTlsFiles({ cert: join(path, `${name}.crt`), key: join(path, `${name}.key`) });
   });
 
   it("has a CA for members that signs no client", () => {

@@ -26,8 +26,8 @@ interface LeafCertificate {
 }
 
 /**
- * The files of `quorate certs`. Each owner has a directory with everything that it needs and nothing else. Clients and members have
- * different CAs: whoever has a certificate of the members' CA can act as a member.
+ * The files of `quorate certs`. Each owner has a directory with everything that it needs and nothing else.
+ * Clients and members have different CAs: whoever has a certificate of the members' CA can act as a member.
  */
 export class CertificateDirectory {
   readonly #clients: CertificateAuthority;
@@ -134,7 +134,10 @@ export class CertificateDirectory {
     this.#writeAllTrustFiles();
   }
 
-  /** Revokes all certificates that were ever issued to a client. Its directory is removed, so that it isn't renewed with the others. */
+  /**
+   * Revokes all certificates that were ever issued to a client. Its directory is removed, so that it isn't
+   * renewed with the others.
+   */
   revoke(client: string): void {
     const issued = readSmallFile(this.#issuedPath)
       .toString()

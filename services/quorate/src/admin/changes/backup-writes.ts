@@ -1,7 +1,9 @@
 /**
  * Reads past writes from the backups.
  *
- * The restore planner chooses the chain of backups that leads to the last requested revision. That chain has all writes since the compaction before its full backup. For earlier revisions, the planner is called again. If it refuses a revision, there is a gap back to the nearest earlier state that it offers.
+ * The restore planner chooses the chain of backups that leads to the last requested revision. That chain has
+ * all writes since the compaction before its full backup. For earlier revisions, the planner is called again.
+ * If it refuses a revision, there is a gap back to the nearest earlier state that it offers.
  */
 import { tmpdir } from "node:os";
 import {
@@ -38,7 +40,10 @@ export interface BackupReadOptions {
   readonly onProgress: (revision: number) => void;
 }
 
-/** Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read separately. With `gapReason`, the later part is a gap. */
+/**
+ * Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read
+ * separately. With `gapReason`, the later part is a gap.
+ */
 interface SpanSplit {
   readonly after: number;
   readonly splitRevision: number;
@@ -81,7 +86,10 @@ export async function* backupWrites(
   else yield { kind: "gap", gap: { after: splitRevision, until, reason: split.gapReason } };
 }
 
-/** Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and returns where to split the span. */
+/**
+ * Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and
+ * returns where to split the span.
+ */
 async function* readFromOneChain(
   ownBackup: OwnBackup,
   span: RevisionSpan,
@@ -125,12 +133,18 @@ async function* readFromOneChain(
   return undefined;
 }
 
-/** Returns the revision after which a chain has every write. Its full backup includes the history that wasn't compacted yet. */
+/**
+ * Returns the revision after which a chain has every write. Its full backup includes the history that wasn't
+ * compacted yet.
+ */
 function historyStart({ chain }: BackupChain): number {
   return chain[0]!.compactRevision;
 }
 
-/** Finds an older chain that leads to a revision. A full backup of a compacted revision has its state, but not the write that produced it. The backups before it may have that write. */
+/**
+ * Finds an older chain that leads to a revision. A full backup of a compacted revision has its state, but not
+ * the write that produced it. The backups before it may have that write.
+ */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
   const others = history.backups.filter(
     (backup) => backup.kind !== "full" || backup.compactRevision < revision,
@@ -164,7 +178,10 @@ async function replay(opened: OpenRestorePoint, chain: BackupChain): Promise<Rep
   return await (chain === opened.point ? opened.read(({ point }) => open(point)) : open(chain));
 }
 
-/** Returns a timeline with exact times for a span. A listing has only some of a large backup's timestamps, but its manifest has one for each second. */
+/**
+ * Returns a timeline with exact times for a span. A listing has only some of a large backup's timestamps, but
+ * its manifest has one for each second.
+ */
 async function exactTimeline(
   { history, repository }: OpenRestorePoint,
   span: RevisionSpan,
@@ -192,7 +209,8 @@ function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: re
     refusal instanceof PointUnavailableError ? refusal.alternatives.map(({ point }) => point.revision) : [];
   const lastBefore = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
-  // The planner offers only the last revisions of backups, but the cluster may have been restored to a revision within one.
+  // The planner offers only the last revisions of backups, but the cluster may have been restored to a
+  // revision within one.
   const fork = lastBefore(past.map(({ revision }) => revision));
   const splitRevision = Math.max(fork, lastBefore(offered));
   return {

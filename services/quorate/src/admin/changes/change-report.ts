@@ -33,7 +33,10 @@ export interface UndoableKey {
 /** Up to this many keys each get an undo command of their own. */
 export const SINGLE_KEYS_MAX = 5;
 
-/** Filters the writes for `quorate changes`, and counts what is shown and left out. Its memory doesn't grow with the number of writes. */
+/**
+ * Filters the writes for `quorate changes`, and counts what is shown and left out. Its memory doesn't grow
+ * with the number of writes.
+ */
 export class ChangeReport {
   readonly counts = { created: 0, modified: 0, deleted: 0 };
   /** How many changes were left out entirely, by kind of noise. */
@@ -42,9 +45,15 @@ export class ChangeReport {
   noiseFields = 0;
   hasHidden = false;
   gaps = 0;
-  /** True if the first change that was shown is a creation. An undo never deletes, so it begins with a later change. */
+  /**
+   * True if the first change that was shown is a creation. An undo never deletes, so it begins with a later
+   * change.
+   */
   beginsWithCreation = false;
-  /** The first keys that were modified or deleted, in that order: one more than {@link SINGLE_KEYS_MAX} at most. */
+  /**
+   * The first keys that were modified or deleted, in that order: one more than {@link SINGLE_KEYS_MAX} at
+   * most.
+   */
   readonly undoableKeys = new Map<string, UndoableKey>();
 
   constructor(private readonly options: ReportOptions) {}
@@ -76,7 +85,10 @@ export class ChangeReport {
     return shown;
   }
 
-  /** Counts a write as noise if its key alone shows that. This filters out most writes of a cluster before their values or times are read. */
+  /**
+   * Counts a write as noise if its key alone shows that. This filters out most writes of a cluster before
+   * their values or times are read.
+   */
   #countIfNoisyKey({ key }: PastWrite): boolean {
     const { selection, compare } = this.options;
     const parsed = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
@@ -101,14 +113,20 @@ export class ChangeReport {
       this.undoableKeys.set(key, { key: copyBytes(keyBytes), revision });
   }
 
-  /** An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their modifications. */
+  /**
+   * An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their
+   * modifications.
+   */
   #isSkippedByUndo(key: string): boolean {
     const parsed = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
     return parsed !== undefined && parsed.group === undefined && ALWAYS_MANAGED.includes(parsed.resource);
   }
 }
 
-/** Returns the more precise of two times. The backups know times to the second, and the cluster knows old times only roughly. But only the cluster knows the times within a full backup. */
+/**
+ * Returns the more precise of two times. The backups know times to the second, and the cluster knows old
+ * times only roughly. But only the cluster knows the times within a full backup.
+ */
 function morePrecise(a: RevisionTime | undefined, b: RevisionTime | undefined): RevisionTime | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return a.latest - a.earliest < b.latest - b.earliest ? a : b;

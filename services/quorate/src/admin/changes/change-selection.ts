@@ -35,7 +35,10 @@ export interface ChangeSelection extends KeySelection {
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
 
-/** The resources that get nearly all writes of a cluster, in key order. Their keys in other namespaces are never fetched. */
+/**
+ * The resources that get nearly all writes of a cluster, in key order. Their keys in other namespaces are
+ * never fetched.
+ */
 const BUSY_RESOURCES = ["events", "leases", "minions", "pods"];
 
 /**
@@ -103,7 +106,8 @@ function rangesToRead(
     return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
   if (path === "namespaces") return [exactly(`${registryPrefix}${path}/${namespace}`)];
   if (path !== undefined) return [prefix(`${registryPrefix}${path}/${namespace}/`)];
-  // Any resource may have keys in the namespace, even one whose definition was deleted. So everything between the busy resources is read.
+  // Any resource may have keys in the namespace, even one whose definition was deleted. So everything between
+  // the busy resources is read.
   const parts: KeyRange[] = [];
   let from = utf8(registryPrefix);
   for (const resource of BUSY_RESOURCES) {

@@ -129,7 +129,8 @@ async function showChanges(
 }
 
 /**
- * Fails early if `--from` is a path that doesn't exist. Otherwise a mistyped snapshot would be taken for a backup store, which is opened only if the history is too short.
+ * Fails early if `--from` is a path that doesn't exist. Otherwise a mistyped snapshot would be taken for a
+ * backup store, which is opened only if the history is too short.
  *
  * @throws {CommandError}
  */
@@ -225,7 +226,10 @@ async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void
   });
 }
 
-/** Prints the changes and gaps with backpressure: if the reader of standard output is slow, the source is read more slowly too. */
+/**
+ * Prints the changes and gaps with backpressure: if the reader of standard output is slow, the source is read
+ * more slowly too.
+ */
 async function print(
   items: AsyncIterable<PastItem>,
   report: ChangeReport,

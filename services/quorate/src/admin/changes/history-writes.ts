@@ -28,7 +28,8 @@ const IDLE_TIMEOUT_SECONDS = 300;
 /**
  * Yields the writes in revision order. If a compaction stops the read early, returns that compaction.
  *
- * etcd's API doesn't order the events of several watchers. So each key range of the selection has its own stream, and the streams are merged here by revision.
+ * etcd's API doesn't order the events of several watchers. So each key range of the selection has its own
+ * stream, and the streams are merged here by revision.
  *
  * @param onProgress Called with the revision that the read has reached.
  */
@@ -88,7 +89,10 @@ async function refill(stream: RangeStream): Promise<boolean> {
   return true;
 }
 
-/** Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes next once the others have delivered all events of the last revision before it. */
+/**
+ * Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes
+ * next once the others have delivered all events of the last revision before it.
+ */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
   const nextRevision = (stream: RangeStream): number =>
     stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;

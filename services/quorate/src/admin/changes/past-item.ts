@@ -5,7 +5,9 @@ import type { KeyWrite } from "@quorate/kubernetes";
 /** One write of a selected key. */
 export interface PastWrite extends KeyWrite {
   readonly keyBytes: Uint8Array;
-  /** The revision of the write. `undefined` for a key that was deleted at an unknown time after a snapshot. */
+  /**
+   * The revision of the write. `undefined` for a key that was deleted at an unknown time after a snapshot.
+   */
   readonly revision: number | undefined;
   readonly time?: RevisionTime | undefined;
 }

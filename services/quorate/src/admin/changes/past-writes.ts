@@ -19,7 +19,10 @@ export interface PastReadOptions {
   readonly span: RevisionSpan;
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
-  /** If set, it is called with the revision after which the history begins, and the backups aren't read for earlier writes. It is set if the user gave neither `--since` nor `--from`. */
+  /**
+   * If set, it is called with the revision after which the history begins, and the backups aren't read for
+   * earlier writes. It is set if the user gave neither `--since` nor `--from`.
+   */
   readonly onHistoryStart: ((revision: number) => void) | undefined;
   /**
    * Finds the cluster's backups.
@@ -72,7 +75,10 @@ export function hasTime({ since, until }: Period): boolean {
   return [since, until].some((moment) => moment !== undefined && "time" in moment);
 }
 
-/** Yields the writes and gaps in revision order. Kubernetes compacts often, so the read may run into a compaction more than once. */
+/**
+ * Yields the writes and gaps in revision order. Kubernetes compacts often, so the read may run into a
+ * compaction more than once.
+ */
 export async function* pastWrites(
   options: PastReadOptions,
   client: QuorateClient,

@@ -10,7 +10,8 @@ import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 const BATCH_WRITES = 100;
 
 /**
- * Yields one write for each key that differs, in key order. That write stands for all writes of the key in the span.
+ * Yields one write for each key that differs, in key order. That write stands for all writes of the key in
+ * the span.
  *
  * @param onCompared Called with the number of keys in each page of live keys.
  */
@@ -28,7 +29,9 @@ export async function* snapshotWrites(
     if (writes.length > 0) yield { kind: "writes", writes };
     writes = [];
   }
-  /** Yields deletions for the snapshot's keys before `key`, or for all remaining keys if it is `undefined`. */
+  /**
+   * Yields deletions for the snapshot's keys before `key`, or for all remaining keys if it is `undefined`.
+   */
   function* deletedBefore(key: Uint8Array | undefined): Generator<PastItem> {
     while (old.done !== true && (key === undefined || compareBytes(old.value.key, key) < 0)) {
       writes.push(toPastWrite(old.value, undefined));

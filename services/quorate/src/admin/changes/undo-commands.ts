@@ -18,9 +18,11 @@ const UNSHARED_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Returns the commands that undo the shown changes. There are none if only keys were created, because an undo never deletes a key.
+ * Returns the commands that undo the shown changes. There are none if only keys were created, because an undo
+ * never deletes a key.
  *
- * @param asOfBefore Returns the revision to go back to for a change, or `undefined` for that of the snapshot in `--from`.
+ * @param asOfBefore Returns the revision to go back to for a change, or `undefined` for that of the snapshot
+ *   in `--from`.
  */
 export function undoAdvice(
   command: Command,

@@ -33,7 +33,10 @@ interface PlanWithFindings {
   readonly findings: readonly Finding[];
 }
 
-/** For each kind of process, a function that builds its check plan. It reads the options from the same flags, variables and files as the process itself. */
+/**
+ * For each kind of process, a function that builds its check plan. It reads the options from the same flags,
+ * variables and files as the process itself.
+ */
 const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> = {
   member: (argv) => {
     const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
@@ -41,7 +44,8 @@ const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) 
     for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
       findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
     const plan = memberCheckPlan(options);
-    // If the NATS port wasn't set explicitly, the member picks another one when it is busy. So that port isn't checked.
+    // If the NATS port wasn't set explicitly, the member picks another one when it is busy. So that port
+    // isn't checked.
     const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
     return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
   },
@@ -50,7 +54,10 @@ const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) 
   "watch-fanout": planner(parseFanoutOptions, (options) => serviceCheckPlan("watch-fanout", options)),
 };
 
-/** Builds `quorate check`. Its own options come first. The arguments after them are the process to check and its flags. */
+/**
+ * Builds `quorate check`. Its own options come first. The arguments after them are the process to check and
+ * its flags.
+ */
 export function checkProgram(): Command {
   return new Command("check")
     .description(

@@ -1,4 +1,6 @@
-// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. The client library fails over by itself, but a plain NATS client can't. This file checks, as far as a client can see, that the brokers follow the advice in docs/tasks/existing-nats.md.
+// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. The
+// client library fails over by itself, but a plain NATS client can't. This file checks, as far as a client
+// can see, that the brokers follow the advice in docs/tasks/existing-nats.md.
 import { maxOf } from "@quorate/base";
 import type { GatewayFacts, Overview } from "@quorate/inspection";
 import { ok, warning, type Finding } from "@quorate/options";
@@ -9,13 +11,18 @@ export const PING_INTERVAL_MS_MAX = 5000;
 const SUBJECT = "broker pings";
 const RECOMMENDED_SETTINGS = `ping_interval: "${PING_INTERVAL_MS_MAX / 1000}s" and ping_max: 2`;
 const CONSEQUENCE = "a silent gateway keeps getting requests of plain NATS clients";
-/** Matches nats-server versions before 2.10. They may count the requests that they send to a gateway as activity, and then never ping it. */
+/**
+ * Matches nats-server versions before 2.10. They may count the requests that they send to a gateway as
+ * activity, and then never ping it.
+ */
 const VERSIONS_THAT_SKIP_PINGS = /^2\.\d\./;
 
 /**
- * Returns the findings about the brokers' ping intervals. Only the overview that root gets has the details for them.
+ * Returns the findings about the brokers' ping intervals. Only the overview that root gets has the details
+ * for them.
  *
- * @param measure Measures the brokers that this command reaches. It takes seconds, so it is called only if the result matters.
+ * @param measure Measures the brokers that this command reaches. It takes seconds, so it is called only if
+ *   the result matters.
  */
 export async function brokerPingFindings(
   { details, serviceCounts }: Overview,

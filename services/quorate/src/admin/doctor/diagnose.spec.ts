@@ -47,7 +47,9 @@ const troubles = (facts: Partial<DiagnosisInput>): string[] =>
     .filter(({ state }) => state !== "ok")
     .map(({ state, subject, text }) => `${state} ${subject}: ${text}`);
 
-/** Each change makes a member, and the first member leads. All of them answer well at their client addresses. */
+/**
+ * Each change makes a member, and the first member leads. All of them answer well at their client addresses.
+ */
 function withOverview(
   changes: readonly Partial<MemberOverview>[],
   more: Partial<Overview> = {},

@@ -46,7 +46,10 @@ export interface DiagnosisInput {
   readonly alarms: readonly Alarm[];
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly failure: string } | undefined;
-  /** True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots, without an agent. */
+  /**
+   * True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots,
+   * without an agent.
+   */
   readonly servesKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
   readonly topologyAdvice: readonly Advice[];
@@ -56,7 +59,11 @@ export interface DiagnosisInput {
 
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
-/** Returns the findings about a cluster that has a leader, the worst first. `findProblems` finds the problems, as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can detect. */
+/**
+ * Returns the findings about a cluster that has a leader, the worst first. `findProblems` finds the problems,
+ * as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can
+ * detect.
+ */
 export function diagnose(input: DiagnosisInput): Finding[] {
   const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
@@ -159,7 +166,10 @@ function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Findin
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/** Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or `findProblems` already covers it. */
+/**
+ * Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or
+ * `findProblems` already covers it.
+ */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
@@ -167,7 +177,10 @@ function faultToleranceFindings(overview: Overview): Finding[] {
   return [ok(FAULT_TOLERANCE, text)];
 }
 
-/** Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in an overview. */
+/**
+ * Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in
+ * an overview.
+ */
 function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
   return member.name !== "" && !hasGateway && overviewEntry === undefined;
@@ -222,7 +235,10 @@ function healthyFindings(
   ];
 }
 
-/** Returns "ok" findings that list the running instances of each separate service, and the credentials that don't need renewal yet. */
+/**
+ * Returns "ok" findings that list the running instances of each separate service, and the credentials that
+ * don't need renewal yet.
+ */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
   const kinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));

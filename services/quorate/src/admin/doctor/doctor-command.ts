@@ -93,7 +93,10 @@ async function fetchOverview(client: QuorateClient): Promise<Overview | undefine
   }
 }
 
-/** Queries each member's status at its client addresses. If there are several `--endpoints`, they are queried too, because a second cluster may list only its own members. */
+/**
+ * Queries each member's status at its client addresses. If there are several `--endpoints`, they are queried
+ * too, because a second cluster may list only its own members.
+ */
 function probeMembers(
   members: readonly Pick<Member, "clientUrls">[],
   flags: OutputFlags,
@@ -107,7 +110,10 @@ function probeMembers(
   return Promise.all([...urls].filter((url) => url !== "").map((url) => probeStatus(url, flags, overview)));
 }
 
-/** Returns the findings for a connected member that sees no leader. The other members may have one. Then nothing is wrong with them, and `quorate recover` would cause a split brain. */
+/**
+ * Returns the findings for a connected member that sees no leader. The other members may have one. Then
+ * nothing is wrong with them, and `quorate recover` would cause a split brain.
+ */
 function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
   const { hasLeader } = getRemedyContext(overview);
@@ -170,7 +176,9 @@ async function examine(
   const security = securityFindings({
     hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,
-    // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
+    // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only
+    // it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer
+    // URL, even if `member add` has listed one for it.
     memberNames: members
       .filter(
         ({ overviewEntry }) =>
@@ -196,12 +204,18 @@ async function examine(
   ];
 }
 
-/** Returns true if the store has a key that every Kubernetes API server writes. For a user who may not read that key, it returns false. */
+/**
+ * Returns true if the store has a key that every Kubernetes API server writes. For a user who may not read
+ * that key, it returns false.
+ */
 function servesKubernetes(client: QuorateClient): Promise<boolean> {
   return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
 }
 
-/** Returns whether authentication is enabled. etcd 3.4 doesn't report that, and newer versions report it only to root. */
+/**
+ * Returns whether authentication is enabled. etcd 3.4 doesn't report that, and newer versions report it only
+ * to root.
+ */
 async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined> {
   try {
     return (await client.auth.status()).enabled;
@@ -224,9 +238,11 @@ function examineMember(member: Member, { probes, status: ownStatus, overview }: 
 }
 
 /**
- * Returns the backup agent's status, or why there is none. Returns `undefined` if no broker is known, and for a development cluster, which needs no backups.
+ * Returns the backup agent's status, or why there is none. Returns `undefined` if no broker is known, and for
+ * a development cluster, which needs no backups.
  *
- * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
+ * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which
+ *   needs no backups.
  */
 async function fetchBackupStatus(
   flags: OutputFlags,

@@ -3,7 +3,10 @@ import { warning, type Finding } from "@quorate/options";
 
 const SUBJECT = "gateway failover";
 
-/** Returns a warning about applications that can't fail over from an unresponsive gateway by themselves. Only the overview that root gets has the details for it. */
+/**
+ * Returns a warning about applications that can't fail over from an unresponsive gateway by themselves. Only
+ * the overview that root gets has the details for it.
+ */
 export function gatewayChoiceFindings({ details }: Overview): Finding[] {
   // The clients of a member's own broker use that member's gateway, and fail over from both together.
   const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);

@@ -1,4 +1,5 @@
-// A member logs a warning for each client that aborts a TLS handshake. Running `doctor` on a healthy cluster must not cause such warnings.
+// A member logs a warning for each client that aborts a TLS handshake. Running `doctor` on a healthy cluster
+// must not cause such warnings.
 import type { X509Certificate } from "node:crypto";
 import { parseListenUrl, withoutZone } from "@quorate/options";
 import { lacksTrustedCa, TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
@@ -11,7 +12,10 @@ export interface Handshake {
   readonly isUntrusted: boolean;
 }
 
-/** Completes a TLS handshake with the user's client certificate, and closes the connection. Returns `undefined` if that fails. */
+/**
+ * Completes a TLS handshake with the user's client certificate, and closes the connection. Returns
+ * `undefined` if that fails.
+ */
 export async function probeTls(
   url: string,
   files: CertificateFiles,

@@ -5,7 +5,9 @@ import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { withDiscoveredLogin } from "../../connection/connection";
 import { PING_INTERVAL_MS_MAX } from "./broker-pings";
 
-/** Measures the ping interval at each broker that the flags name. A broker that can't be measured is left out. */
+/**
+ * Measures the ping interval at each broker that the flags name. A broker that can't be measured is left out.
+ */
 export async function measurePings(connectionFlags: ConnectionFlags): Promise<PingInterval[]> {
   const address = await resolveClusterAddress(connectionFlags);
   const measure = (server: string): Promise<PingInterval | undefined> =>

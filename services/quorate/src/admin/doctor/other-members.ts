@@ -15,11 +15,17 @@ export interface StatusProbe {
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly failure: string | undefined;
-  /** True if the address uses TLS, and the user has given no CA or no client certificate for it. That isn't a fault of the member. */
+  /**
+   * True if the address uses TLS, and the user has given no CA or no client certificate for it. That isn't a
+   * fault of the member.
+   */
   readonly needsTlsFiles?: boolean;
 }
 
-/** Returns true if a handshake at `url` would fail for lack of a client certificate, and leave a warning in the member's log. The overview is then used for that member instead. */
+/**
+ * Returns true if a handshake at `url` would fail for lack of a client certificate, and leave a warning in
+ * the member's log. The overview is then used for that member instead.
+ */
 export function lacksClientCertificate(
   url: string,
   flags: ConnectionFlags,
@@ -34,7 +40,10 @@ export function lacksClientCertificate(
   );
 }
 
-/** Requests a member's status at its client address. This bypasses the brokers, because they may be partitioned or belong to another cluster. */
+/**
+ * Requests a member's status at its client address. This bypasses the brokers, because they may be
+ * partitioned or belong to another cluster.
+ */
 export async function probeStatus(
   url: string,
   flags: ConnectionFlags,
@@ -53,7 +62,10 @@ export async function probeStatus(
   }
 }
 
-/** Returns an explanation if the member's certificate is from a private CA, and the user hasn't given `--cacert`. */
+/**
+ * Returns an explanation if the member's certificate is from a private CA, and the user hasn't given
+ * `--cacert`.
+ */
 async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
   const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
@@ -92,14 +104,17 @@ export async function splitBrainProblem(
   const ownLeader = leaderWithMajority(connected.overview);
   const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
-    // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in another cluster.
+    // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in
+    // another cluster.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
     const overview = await overviewOf(url);
     const copy = runningCopy(status, overview);
     if (!isSameCluster(copy.lineage, ownCopy.lineage))
       return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(copy, ownCopy)]}`;
-    // Two clusters can have the same identity: if all disks were cloned, or if their lineages have no nonce. A second leader proves a split brain only if it has a majority, because a deposed leader takes a moment to notice.
+    // Two clusters can have the same identity: if all disks were cloned, or if their lineages have no nonce.
+    // A second leader proves a split brain only if it has a majority, because a deposed leader takes a moment
+    // to notice.
     const leader = leaderWithMajority(overview);
     if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;
     const isOwnLeaderUnchanged = leaderWithMajority(await overviewOf()) === ownLeader;
@@ -111,7 +126,10 @@ export async function splitBrainProblem(
     : { subject: "two clusters", state: "error", text, ...remedyFields({ kind: "choose-cluster" }) };
 }
 
-/** Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself, but the cluster's event timeline may have them. */
+/**
+ * Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself,
+ * but the cluster's event timeline may have them.
+ */
 export async function keptWritesFindings(
   client: Pick<QuorateClient, "inspection">,
   overview: Overview | undefined,

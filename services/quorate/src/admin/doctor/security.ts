@@ -7,7 +7,9 @@ import { probeTls } from "./handshake";
 export interface SecurityInput {
   /** Whether authentication is enabled. `undefined` if the cluster doesn't report it. */
   readonly hasUsers: boolean | undefined;
-  /** The gateways' security settings. `undefined` if the caller isn't root, or the cluster has no overview. */
+  /**
+   * The gateways' security settings. `undefined` if the caller isn't root, or the cluster has no overview.
+   */
   readonly gateways: readonly Pick<GatewayFacts, "name" | "security">[] | undefined;
   /** The members that should have a gateway. */
   readonly memberNames: readonly string[];
@@ -19,7 +21,8 @@ const SUBJECT = "security";
 /** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityInput): Finding[] {
   const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
-  // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own audit log.
+  // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own
+  // audit log.
   const trustsCertificates =
     hasUsers === false &&
     gatewaySettings.length > 0 &&
@@ -137,7 +140,10 @@ function uncheckedAdvice(
   };
 }
 
-/** Checks the expiry of the server certificates that members present to clients. A member that doesn't respond is left out. */
+/**
+ * Checks the expiry of the server certificates that members present to clients. A member that doesn't respond
+ * is left out.
+ */
 export async function checkServedCertificates(
   urls: readonly string[],
   { cert, key }: Pick<EndpointFlags, "cert" | "key">,

@@ -70,7 +70,8 @@ export function exportCommand(): Command {
 /**
  * Returns the key range to export.
  *
- * @throws {CommandError} The arguments look like a mistake, such as an empty key from an unset shell variable.
+ * @throws {CommandError} The arguments look like a mistake, such as an empty key from an unset shell
+ *   variable.
  */
 function exportedRange(key: Uint8Array | undefined, flags: KeyFlags): KeyRange {
   if (key === undefined && (flags.prefix ?? flags.fromKey ?? flags.rangeEnd ?? flags.exact) === undefined)

@@ -4,12 +4,23 @@ import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
 import { base64 } from "../../output/kv-json";
 
-/** The name of the export format, which is JSON Lines. The first line is the header. If there are users or roles, the second line has all of them. One line for each quota follows. Then come the keys in byte order, and each lease comes before its first key. The last line has the numbers of keys and leases, and the hash of all lines before it, each including its `\n`. A file without this last line is incomplete. */
+/**
+ * The name of the export format, which is JSON Lines. The first line is the header. If there are users or
+ * roles, the second line has all of them. One line for each quota follows. Then come the keys in byte order,
+ * and each lease comes before its first key. The last line has the numbers of keys and leases, and the hash
+ * of all lines before it, each including its `\n`. A file without this last line is incomplete.
+ */
 export const EXPORT_FORMAT = "quorate-export";
-/** The version of the format. Version 2 has the same lines but no quotas, and version 1 has neither quotas nor users. */
+/**
+ * The version of the format. Version 2 has the same lines but no quotas, and version 1 has neither quotas nor
+ * users.
+ */
 export const EXPORT_VERSION = 3;
 
-/** The maximum length of a line. Key and value come from a request of up to 1.5 MiB, and grow by base64 or by JSON's escapes. */
+/**
+ * The maximum length of a line. Key and value come from a request of up to 1.5 MiB, and grow by base64 or by
+ * JSON's escapes.
+ */
 export const EXPORT_LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 const id = z.string().transform((text, context) => {
@@ -58,7 +69,10 @@ const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).trans
   const { createRevision, modRevision, version, lease: attachedTo = 0n } = line;
   return { key: name, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, attachedTo) };
 });
-/** A key line that was written by hand, or copied from an export. An unknown field is rejected, and so is a lease. */
+/**
+ * A key line that was written by hand, or copied from an export. An unknown field is rejected, and so is a
+ * lease.
+ */
 const handwrittenKey = z
   .strictObject({ ...keyAndValue, ...z.object(history).partial().shape })
   .transform((line, context) => {
@@ -160,7 +174,10 @@ export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedL
   return toJsonLine({ lease: hexId(leaseId), grantedTtl, remainingTtl });
 }
 
-/** Writes keys and values as text if they are valid UTF-8, so that people and tools can read them, else in base64. */
+/**
+ * Writes keys and values as text if they are valid UTF-8, so that people and tools can read them, else in
+ * base64.
+ */
 export function encodeKey(kv: KeyValueFields): string {
   const { createRevision, modRevision, version } = kv;
   return toJsonLine({
@@ -213,7 +230,10 @@ export function decodeHandwrittenKey(line: string): Pick<KeyValueFields, "key" |
   return handwrittenKey.parse(JSON.parse(line));
 }
 
-/** Returns true if the users may have had passwords that the file lacks. That holds for every export from etcd, whose API doesn't return password hashes. */
+/**
+ * Returns true if the users may have had passwords that the file lacks. That holds for every export from
+ * etcd, whose API doesn't return password hashes.
+ */
 export function lacksPasswords({ users, knowsPasswords }: ExportedUsers): boolean {
   if (knowsPasswords === true) return false;
   return users.length > 0 && users.every(({ passwordHash }) => passwordHash === undefined);

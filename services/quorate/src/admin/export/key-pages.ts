@@ -66,7 +66,10 @@ function nextPageLimit(keyValues: readonly KeyValue[]): number {
   return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / (bytes + 1))));
 }
 
-/** Reads one page. Returns `undefined` if the response would be too large, so that the caller can lower the limit. */
+/**
+ * Reads one page. Returns `undefined` if the response would be too large, so that the caller can lower the
+ * limit.
+ */
 async function fetchPage(
   client: Pick<QuorateClient, "range">,
   range: KeyRange,

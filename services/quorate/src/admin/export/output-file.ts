@@ -9,7 +9,10 @@ export interface Output {
   write(text: string): Promise<void>;
 }
 
-/** A file that appears only when it is complete: it is written under another name, synced and then renamed. Only its owner can read it. */
+/**
+ * A file that appears only when it is complete: it is written under another name, synced and then renamed.
+ * Only its owner can read it.
+ */
 export class OutputFile implements Output, AsyncDisposable {
   #isComplete = false;
 

@@ -12,8 +12,9 @@ import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 import { importedLease, type CurrentKey, type ImportedLease, type ImportSource } from "./import-source";
 
 /**
- * Reads the newest revision of an etcd database. The database has the changes in the order of revisions, so they are read twice:
- * first to find the last change of each key. That takes memory for every key, but not for the values.
+ * Reads the newest revision of an etcd database. The database has the changes in the order of revisions, so
+ * they are read twice: first to find the last change of each key. That takes memory for every key, but not
+ * for the values.
  */
 export class EtcdContents implements ImportSource {
   /** The newest revision in the database. */

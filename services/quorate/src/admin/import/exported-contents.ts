@@ -17,8 +17,8 @@ import { importedLease, type CurrentKey, type ImportedLease, type ImportSource }
 import type { InputFile } from "@quorate/etcd-data";
 
 /**
- * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes memory for all leases and one
- * line.
+ * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes
+ * memory for all leases and one line.
  */
 export class ExportedContents implements ImportSource {
   readonly revision: number;

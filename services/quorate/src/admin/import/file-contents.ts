@@ -32,7 +32,8 @@ export function openImportSource(
   const text = decodeTextFile(head).trimStart();
   const kind = detectFileKind(head);
   if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
-  // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a database itself.
+  // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a
+  // database itself.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
     return reportingCorruption(file.path, () => {

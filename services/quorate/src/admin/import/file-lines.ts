@@ -5,7 +5,9 @@ import { EXPORT_LINE_BYTES_MAX } from "../export/export-format";
 import type { InputFile } from "@quorate/etcd-data";
 
 const READ_BYTES = 1024 * 1024;
-/** Matches a line end. A CR at the end of a chunk doesn't count, because it may be the first half of a CRLF. */
+/**
+ * Matches a line end. A CR at the end of a chunk doesn't count, because it may be the first half of a CRLF.
+ */
 const LINE_END = /\r\n|\n|\r(?!$)/;
 
 export interface NumberedLine {

@@ -14,7 +14,10 @@ export interface ImportedLease {
   readonly ttlSeconds: number;
 }
 
-/** The minimum TTL of a lease that has nearly expired, so that the import can renew it until its keys are read back. */
+/**
+ * The minimum TTL of a lease that has nearly expired, so that the import can renew it until its keys are read
+ * back.
+ */
 const REMAINING_SECONDS_MIN = 5;
 
 /**

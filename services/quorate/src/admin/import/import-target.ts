@@ -19,11 +19,17 @@ import { withRetries } from "../../connection/retries";
 /** How many characters of a key an error message shows. */
 const SHOWN_CHARACTERS = 200;
 
-/** Writes to the cluster that an import fills. Every request is safe to retry, because no other client writes these keys. */
+/**
+ * Writes to the cluster that an import fills. Every request is safe to retry, because no other client writes
+ * these keys.
+ */
 export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
 
-  /** Counts the keys before the import. The request isn't retried, so that the user learns at once if the cluster can't be reached. */
+  /**
+   * Counts the keys before the import. The request isn't retried, so that the user learns at once if the
+   * cluster can't be reached.
+   */
   async initialKeyCount(): Promise<number> {
     return (await this.client.range(everyKey(), { countOnly: true })).count;
   }
@@ -34,7 +40,8 @@ export class ImportTarget {
   }
 
   /**
-   * Checks that the cluster accepts the largest write and the longest key, without writing them. Only the cluster knows its limits, and it checks them even for a branch of a transaction that never runs.
+   * Checks that the cluster accepts the largest write and the longest key, without writing them. Only the
+   * cluster knows its limits, and it checks them even for a branch of a transaction that never runs.
    *
    * @throws {CommandError} The cluster rejects one of them.
    */
@@ -69,7 +76,8 @@ export class ImportTarget {
   /**
    * Grants a lease with the same id and TTL.
    *
-   * @returns False if the cluster already had that lease. It must not be renewed then, because other keys may be meant to expire with it.
+   * @returns False if the cluster already had that lease. It must not be renewed then, because other keys may
+   *   be meant to expire with it.
    */
   async grant({ id, ttlSeconds }: ImportedLease): Promise<boolean> {
     let attempts = 0;
@@ -113,7 +121,9 @@ export class ImportTarget {
     }
   }
 
-  /** Commits the operations in one transaction, or splits them if the cluster's limits are below the defaults. */
+  /**
+   * Commits the operations in one transaction, or splits them if the cluster's limits are below the defaults.
+   */
   async #commit(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
     const transaction = this.client.txn().then(...operations);
     const committed = await withRetries((options) =>
@@ -147,7 +157,10 @@ function quoteKey({ key }: CurrentKey): string {
   return JSON.stringify(Buffer.from(key).toString().slice(0, SHOWN_CHARACTERS));
 }
 
-/** Returns true if a put was rejected for its size. Far above the limit, the connection itself rejects it, with the same code that a busy cluster uses. */
+/**
+ * Returns true if a put was rejected for its size. Far above the limit, the connection itself rejects it,
+ * with the same code that a busy cluster uses.
+ */
 function isBeyondLimit(error: unknown, bytes: number): error is QuorateError {
   if (!(error instanceof QuorateError) || error instanceof QuotaError || error instanceof AccessError)
     return false;

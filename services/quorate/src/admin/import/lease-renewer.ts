@@ -57,7 +57,10 @@ export class LeaseRenewer implements AsyncDisposable {
   }
 }
 
-/** Returns the monotonic time of the next renewal. With the system time, leases could expire after it was set back. */
+/**
+ * Returns the monotonic time of the next renewal. With the system time, leases could expire after it was set
+ * back.
+ */
 function nextRenewalTime({ ttlSeconds }: ImportedLease): number {
   return performance.now() + (ttlSeconds * 1000) / 3;
 }

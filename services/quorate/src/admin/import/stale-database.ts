@@ -18,7 +18,8 @@ export function acceptStaleOption(): Option {
 }
 
 /**
- * Rejects a stale copy of etcd's database file, as opposed to a snapshot. Kubernetes' runbook suggests `member/snap/db` as a backup, but a Quorate member never updates that file.
+ * Rejects a stale copy of etcd's database file, as opposed to a snapshot. Kubernetes' runbook suggests
+ * `member/snap/db` as a backup, but a Quorate member never updates that file.
  *
  * @throws {CommandError} The file is known to be out of date.
  */
@@ -39,14 +40,18 @@ export function refuseStaleDatabase(
       "For the current data, run `etcdctl snapshot save` against a member, or restore a backup with `quorate restore`.",
       "If this file is all that is left, add --accept-stale.",
     ]);
-  // The file isn't marked as stale, but it may have been copied before the takeover, or version 0.4.0 may have done the takeover. So only warn.
+  // The file isn't marked as stale, but it may have been copied before the takeover, or version 0.4.0 may
+  // have done the takeover. So only warn.
   printWarning(
     `${path} is a copy of etcd's member/snap/db. If Quorate has run in that directory, the file lacks every write since. ` +
       "For the current data, run `etcdctl snapshot save` against the member",
   );
 }
 
-/** Returns true if the file is in a data directory that Quorate has taken over. This also detects a stale file that isn't marked as such. */
+/**
+ * Returns true if the file is in a data directory that Quorate has taken over. This also detects a stale file
+ * that isn't marked as such.
+ */
 function isInTakenOverDirectory(file: string): boolean {
   const directory = dirname(dirname(dirname(file)));
   return file === join(directory, "member", "snap", "db") && isEtcdFencedOff(directory);

@@ -7,7 +7,8 @@ import { lacksPasswords, type ExportedUsers } from "../export/export-format";
  * Checks that root and the imported users can still log in after the import has turned authentication on.
  *
  * @param withoutPasswords Users without a password log in with a client certificate, or get a password later.
- * @throws {CommandError} Root would be missing, or lack its role or a password. Or other users would lose their passwords.
+ * @throws {CommandError} Root would be missing, or lack its role or a password. Or other users would lose
+ *   their passwords.
  */
 export async function requireUsableLogins(
   { auth }: Pick<QuorateClient, "auth">,

@@ -3,7 +3,8 @@ import type { ExportedUsers } from "../export/export-format";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
 
 /**
- * Adds roles, and users with their old passwords. Existing ones aren't changed. If authentication was on, it is enabled last, because this client may have no permissions afterwards.
+ * Adds roles, and users with their old passwords. Existing ones aren't changed. If authentication was on, it
+ * is enabled last, because this client may have no permissions afterwards.
  *
  * @param beforeEnabling Other work that needs both the new users and this client's current permissions.
  * @returns The names of the users and roles that existed already.
@@ -20,7 +21,8 @@ export async function writeUsers(
     if (existingRoles.includes(name)) continue;
     await auth.addRole(name, options);
     for (const { access, start, end } of permissions) {
-      // A server reports an implicit permission for the role root, starting at the empty key. It must not be granted explicitly.
+      // A server reports an implicit permission for the role root, starting at the empty key. It must not be
+      // granted explicitly.
       if (name === "root" && start.length === 0) continue;
       const range = toGrantableRange(start, end);
       if (range !== undefined) await auth.grantPermission(name, access, range, options);
@@ -41,7 +43,8 @@ export async function writeUsers(
 }
 
 /**
- * Earlier versions of etcd have stored ranges that begin with the empty key or hold no key. A server now refuses both.
+ * Earlier versions of etcd have stored ranges that begin with the empty key or hold no key. A server now
+ * refuses both.
  *
  * @returns A range with the same keys, or `undefined` if there are none.
  */

@@ -25,8 +25,9 @@ interface ExtraChanges {
 }
 
 /**
- * The files of `quorate init`. `admin/` has the original of every secret, in the formats of `quorate certs` and `quorate broker-config`, so
- * those commands can renew and revoke them. `machines/` and `applications/` have only copies and settings, which each run writes again.
+ * The files of `quorate init`. `admin/` has the original of every secret, in the formats of `quorate certs`
+ * and `quorate broker-config`, so those commands can renew and revoke them. `machines/` and `applications/`
+ * have only copies and settings, which each run writes again.
  */
 export class ClusterDirectory {
   readonly #admin: string;
@@ -61,7 +62,10 @@ export class ClusterDirectory {
     );
   }
 
-  /** True once the secrets may have been copied to machines. The user may have kept only `admin/`, so its `env.sh`, which a run writes last, counts too. */
+  /**
+   * True once the secrets may have been copied to machines. The user may have kept only `admin/`, so its
+   * `env.sh`, which a run writes last, counts too.
+   */
   get hasHandedOutSecrets(): boolean {
     return existsSync(join(this.path, "machines")) || existsSync(join(this.#admin, ENVIRONMENT_FILE));
   }
@@ -71,7 +75,8 @@ export class ClusterDirectory {
   }
 
   /**
-   * Makes the secrets that are missing, and writes all copies and settings. A run that was interrupted can be repeated.
+   * Makes the secrets that are missing, and writes all copies and settings. A run that was interrupted can be
+   * repeated.
    *
    * @returns The applications whose NATS secret was missing, and is new.
    */
@@ -117,7 +122,10 @@ export class ClusterDirectory {
     return replaced;
   }
 
-  /** Checks that the original secrets still exist, and never replaces them. A new CA would lock the members out, new NATS secrets would lock the applications out, and a new key couldn't decrypt the backups. */
+  /**
+   * Checks that the original secrets still exist, and never replaces them. A new CA would lock the members
+   * out, new NATS secrets would lock the applications out, and a new key couldn't decrypt the backups.
+   */
   #requireOriginalSecrets(s3Credentials: string | undefined): void {
     const s3 = join(this.#admin, SECRETS.s3);
     if (
@@ -151,7 +159,8 @@ export class ClusterDirectory {
     this.#certificates.createAuthorities(Number(DEFAULT_CA_DAYS));
     for (const owner of owners)
       if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DEFAULT_CERTIFICATE_DAYS));
-    // Its warnings are ignored: they concern brokers that the user configures, but a member configures its own.
+    // Its warnings are ignored: they concern brokers that the user configures, but a member configures its
+    // own.
     writeBrokerConfig(
       {
         cluster,

@@ -84,7 +84,10 @@ export function localDirectoryOf(address: string | undefined): string | undefine
   }
 }
 
-/** Returns true if a requested member isn't in the plan yet, and throws if it is invalid or conflicts with a planned one. */
+/**
+ * Returns true if a requested member isn't in the plan yet, and throws if it is invalid or conflicts with a
+ * planned one.
+ */
 function isNew({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
   const [address = ""] = hosts;
   const existing = members.find((member) => member.name === name);

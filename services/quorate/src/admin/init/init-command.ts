@@ -92,7 +92,8 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
   const members = owners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  // If the same command is run again, the machine that took over a forgotten machine's name is already in the plan, and must not be forgotten too.
+  // If the same command is run again, the machine that took over a forgotten machine's name is already in the
+  // plan, and must not be forgotten too.
   const isAlreadyPlanned = (name: string): boolean =>
     members.some(
       (requested) =>
@@ -160,7 +161,10 @@ function planWarnings(
   ].filter((line) => typeof line === "string");
 }
 
-/** Returns a warning if the systemd units can't use a directory, because they run with `ProtectHome` and `PrivateTmp`. */
+/**
+ * Returns a warning if the systemd units can't use a directory, because they run with `ProtectHome` and
+ * `PrivateTmp`.
+ */
 function hiddenDirectoryWarning(directory: string | undefined): string | false {
   const [, home, temporary] =
     /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory ?? "")) ?? [];

@@ -84,7 +84,8 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_NATS_CLIENTS: `${configDir}/${SECRETS.applications}`,
     ...Object.fromEntries(tlsFiles),
     ETCD_CLIENT_CERT_AUTH: "true",
-    // The peers' CA signs only members, and behind NAT these connect from addresses that their certificates lack.
+    // The peers' CA signs only members, and behind NAT these connect from addresses that their certificates
+    // lack.
     ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: "true",
     ETCD_AUTO_COMPACTION_MODE: "space",
     ETCD_AUTO_HEAL: "true",

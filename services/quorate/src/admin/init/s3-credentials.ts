@@ -8,7 +8,8 @@ import { CommandError, usageError } from "../../terminal/command-error";
 const FILE_BYTES_MAX = 2 ** 20;
 
 /**
- * Returns the text of a credentials file for the machines. It has only the profile `default`, because the machines must not get the user's other profiles.
+ * Returns the text of a credentials file for the machines. It has only the profile `default`, because the
+ * machines must not get the user's other profiles.
  *
  * @param earlierFile The file of an earlier run, whose text is kept if it has the same settings.
  * @throws {CommandError} The file can't be read, or lacks that profile.

@@ -54,7 +54,10 @@ function eventLine({ time, kind, text }: ClusterEvent): string {
   return printable(`${formatUtcSecond(time)}  ${kind.padEnd(15)}  ${text}`);
 }
 
-/** Polls the timeline and prints new events, until interrupted. It keeps polling after errors, because people watch it precisely when the cluster is in trouble. */
+/**
+ * Polls the timeline and prints new events, until interrupted. It keeps polling after errors, because people
+ * watch it precisely when the cluster is in trouble.
+ */
 async function follow(
   client: QuorateClient,
   since: number,

@@ -3,7 +3,10 @@ import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quo
 
 const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
-/** Returns the usage of each quota limit that the user may see, the closest to its limit first. etcd has no quotas. */
+/**
+ * Returns the usage of each quota limit that the user may see, the closest to its limit first. etcd has no
+ * quotas.
+ */
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();

@@ -70,13 +70,18 @@ export function topCommand(): Command {
     });
 }
 
-/** Shows an error instead of the tables. The display keeps running, because people watch it precisely when the cluster is in trouble. */
+/**
+ * Shows an error instead of the tables. The display keeps running, because people watch it precisely when the
+ * cluster is in trouble.
+ */
 function failureLines(error: unknown): string[] {
   if (!(error instanceof QuorateError)) throw error;
   return [`No answer: ${printable(error.message)}. Asking again.`];
 }
 
-/** Returns one screen of `quorate top`. Its tables have no borders, so that they fit into a terminal together. */
+/**
+ * Returns one screen of `quorate top`. Its tables have no borders, so that they fit into a terminal together.
+ */
 function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, order: LoadOrder): string[] {
   const { activity } = details;
   const { head, rows } = watcherTable(details);

@@ -33,7 +33,10 @@ interface UsageFlags extends OutputFlags {
 
 const DEPTH_MAX = 16;
 const LIMIT_MAX = 200;
-/** The default timeout of a usage request. It is long, because a member that has just started must count its keys first. */
+/**
+ * The default timeout of a usage request. It is long, because a member that has just started must count its
+ * keys first.
+ */
 const USAGE_TIMEOUT_MS = 300_000;
 
 /** `quorate usage`: what fills the store. */

@@ -33,7 +33,10 @@ const ETCDCTL_FIELDS: ReadonlySet<string> = new Set<keyof MemberStatus>([
   "errors",
 ]);
 
-/** Writes JSON and fields like `etcdctl endpoint status`, but without the endpoint, because clients of a broker have none. */
+/**
+ * Writes JSON and fields like `etcdctl endpoint status`, but without the endpoint, because clients of a
+ * broker have none.
+ */
 export function renderStatus(
   status: MemberStatus,
   format: OutputFormat,
@@ -111,7 +114,10 @@ export function renderMembers(
 
 export type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
 
-/** Formats the result of `member add`. The first line is the same as etcdctl's. The variables are for a raft-node, which also needs the cluster's name, a broker and a directory. */
+/**
+ * Formats the result of `member add`. The first line is the same as etcdctl's. The variables are for a
+ * raft-node, which also needs the cluster's name, a broker and a directory.
+ */
 export function renderAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
   const { header, member, members } = added;
   if (format !== "simple") return renderChange(member.id, "", added, format, member);
@@ -127,7 +133,10 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
   ]);
 }
 
-/** Returns true if the cluster has separate raft-nodes. They reach their peers through a broker, and so have no HTTP peer URLs. */
+/**
+ * Returns true if the cluster has separate raft-nodes. They reach their peers through a broker, and so have
+ * no HTTP peer URLs.
+ */
 export function areRaftNodes(members: readonly Member[]): boolean {
   return members.some(
     ({ peerUrls }) => peerUrls.length === 0 || peerUrls.some((url) => !url.startsWith("http")),
@@ -147,7 +156,10 @@ function startCommandLines(name: string, added: NamedAddition): string[] {
   ];
 }
 
-/** Returns a warning if the cluster has no quorum until the new member starts. A new voter counts at once, so a cluster of one accepts no writes until the second member runs. */
+/**
+ * Returns a warning if the cluster has no quorum until the new member starts. A new voter counts at once, so
+ * a cluster of one accepts no writes until the second member runs.
+ */
 export function quorumWarning(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const started = voters.filter((voter) => voter.name !== "");
@@ -230,7 +242,10 @@ function statusJson(status: MemberStatus): JsonObject {
   });
 }
 
-/** Returns the values that only Quorate has. They are printed under their own names, so a new one needs no edit here. */
+/**
+ * Returns the values that only Quorate has. They are printed under their own names, so a new one needs no
+ * edit here.
+ */
 function quorateOnlyFields(status: MemberStatus): Field[] {
   return (Object.entries(status) as Field[]).filter(([name]) => !ETCDCTL_FIELDS.has(name));
 }

@@ -1,4 +1,7 @@
-/** Reads keys from the backups of the running cluster's own history, and from no other unless the user has chosen it. */
+/**
+ * Reads keys from the backups of the running cluster's own history, and from no other unless the user has
+ * chosen it.
+ */
 import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
@@ -16,14 +19,19 @@ import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
 
 export interface KeyPage {
   readonly revision: number;
-  /** If a time was requested: the last revision that may have been written by then. `undefined` if that is unknown. */
+  /**
+   * If a time was requested: the last revision that may have been written by then. `undefined` if that is
+   * unknown.
+   */
   readonly latestRevision?: number | undefined;
   readonly keyValues: readonly KeyValue[];
 }
 
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
-/** How many live keys of the whole store, and how many of the selected range, are compared with the backups. */
+/**
+ * How many live keys of the whole store, and how many of the selected range, are compared with the backups.
+ */
 const SAMPLE_SIZE = 50;
 
 /** A restore point that should be from the running cluster's own past. `check` verifies that. */
@@ -68,7 +76,10 @@ export async function* backupPages(
   }
 }
 
-/** Turns a backup error into a `CommandError`. An error without a code is unexpected, and is returned unchanged, so that its stack is shown. */
+/**
+ * Turns a backup error into a `CommandError`. An error without a code is unexpected, and is returned
+ * unchanged, so that its stack is shown.
+ */
 export function explainedBackupError(error: unknown): unknown {
   if (error instanceof CommandError || !(error instanceof Error && "code" in error)) return error;
   return new CommandError(error.message, 1, { cause: error });
@@ -77,7 +88,8 @@ export function explainedBackupError(error: unknown): unknown {
 /**
  * Opens a restore point in the cluster's own backup history.
  *
- * @param onHistories Called with the histories that are the cluster's past, even if no restore point is found then.
+ * @param onHistories Called with the histories that are the cluster's past, even if no restore point is found
+ *   then.
  * @throws The errors of `openRestorePoint`.
  */
 export async function openOwnBackup(
@@ -94,7 +106,8 @@ export async function openOwnBackup(
     onHistories?.(ownPast);
     return ownPast;
   };
-  // If it is unknown which cluster this one was restored from, only a sample of live keys can show whether a backup is its past.
+  // If it is unknown which cluster this one was restored from, only a sample of live keys can show whether a
+  // backup is its past.
   const hasUnknownSource = lineage === undefined || lineage.hasUnknownSource === true;
   await using stack = new AsyncDisposableStack();
   const opened = stack.use(await openOwnRestorePoint(choice, findOwnPast, hasUnknownSource));
@@ -130,7 +143,8 @@ async function openOwnRestorePoint(
     openRestorePoint(pointChoice, (all) => findOwnPast(all)[0]?.history);
   const opened = await open(choice).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : error;
-    // The cluster's own history may begin after the requested point, so the other histories are tried. That isn't done for the newest state: if that is in doubt, no other history can replace it.
+    // The cluster's own history may begin after the requested point, so the other histories are tried. That
+    // isn't done for the newest state: if that is in doubt, no other history can replace it.
     if (
       !(refusal instanceof NoSuchBackupError) ||
       !hasUnknownSource ||
@@ -152,7 +166,9 @@ async function openOwnRestorePoint(
 }
 
 /**
- * Returns a sample of live keys: some of the range, some of the whole store, and `extraKeys`, as far as the user may read them. A true copy of the cluster's past has each of them that hasn't changed since. This comparison also detects a rollback that no agent has noticed.
+ * Returns a sample of live keys: some of the range, some of the whole store, and `extraKeys`, as far as the
+ * user may read them. A true copy of the cluster's past has each of them that hasn't changed since. This
+ * comparison also detects a rollback that no agent has noticed.
  *
  * @param revision 0: the newest.
  */

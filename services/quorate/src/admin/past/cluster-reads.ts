@@ -1,4 +1,7 @@
-/** Small reads from the running cluster, which are shared by the code that reads history, backups and snapshots. */
+/**
+ * Small reads from the running cluster, which are shared by the code that reads history, backups and
+ * snapshots.
+ */
 import {
   QuorateError,
   type KeyRange,

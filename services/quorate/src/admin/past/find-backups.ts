@@ -7,7 +7,8 @@ import { findRememberedBackups } from "../restore/remembered-backups";
 import type { BackupChoice } from "../restore/restore-flags";
 
 /**
- * Returns the backups to read. The running agent reports how far they reach and, without `--from`, where they are.
+ * Returns the backups to read. The running agent reports how far they reach and, without `--from`, where they
+ * are.
  *
  * @param reason Why the cluster's history isn't enough. It starts the error message if no backups are found.
  */
@@ -16,7 +17,8 @@ export async function findBackupsToRead(
   cluster: string | undefined,
   reason: string,
 ): Promise<BackupChoice> {
-  // With only a client address, an agent can be reached only through admin/env.sh. A broker on this machine may belong to another cluster.
+  // With only a client address, an agent can be reached only through admin/env.sh. A broker on this machine
+  // may belong to another cluster.
   const canReachAgent = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
   const agentBackups = canReachAgent ? await agentTarget(flags) : undefined;
   const defaults = flags.from === undefined ? agentBackups : undefined;

@@ -11,7 +11,8 @@ export interface OwnPast {
 }
 
 /**
- * Returns the cluster's own backup history and those that it was restored from, the most recent first. For a cluster without backups of its own, the list starts with its source.
+ * Returns the cluster's own backup history and those that it was restored from, the most recent first. For a
+ * cluster without backups of its own, the list starts with its source.
  *
  * @param lineage `undefined` for etcd, which reports only the cluster id.
  */

@@ -4,7 +4,10 @@ import { pastKeys } from "./past-keys";
 
 const MINUTE = 60_000;
 
-/** Revisions up to 10 have no time, those up to 50 are known to five minutes, and the later ones to a second. The newest has none yet. */
+/**
+ * Revisions up to 10 have no time, those up to 50 are known to five minutes, and the later ones to a second.
+ * The newest has none yet.
+ */
 function timeOf(revision: number) {
   if (revision <= 10 || revision === 100) return undefined;
   const [earliest, length] =

@@ -1,4 +1,7 @@
-/** Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and otherwise in the backups. */
+/**
+ * Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and
+ * otherwise in the backups.
+ */
 import { pause } from "@quorate/base";
 import type { DeletedKey, QuorateClient } from "@quorate/client";
 import type { RevisionTime } from "@quorate/inspection";
@@ -31,7 +34,10 @@ export interface PastKeys {
 export interface PastRequest {
   readonly moment: Moment;
   readonly selection: KeySelection;
-  /** True if the user has named the backups. They are then preferred to a history that knows the time only roughly. */
+  /**
+   * True if the user has named the backups. They are then preferred to a history that knows the time only
+   * roughly.
+   */
   readonly hasBackups: boolean;
   /** True if only the backups may be read, and not the cluster's history. */
   readonly needsBackups: boolean;
@@ -113,7 +119,8 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
 }
 
 /**
- * Returns the revision of a moment: for a time, the last one that was certainly written by then. Returns `undefined` if the cluster doesn't know.
+ * Returns the revision of a moment: for a time, the last one that was certainly written by then. Returns
+ * `undefined` if the cluster doesn't know.
  *
  * `knownUntil` is set if later revisions may also be from before that time.
  */
@@ -140,7 +147,9 @@ export async function findRevisionInHistory(
     : { revision: before };
 }
 
-/** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
+/**
+ * Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times.
+ */
 export async function latestRevisionAt(
   time: number,
   selection: KeySelection,
@@ -171,7 +180,10 @@ interface Boundary {
   readonly isAfterTimed: boolean;
 }
 
-/** Finds the first revision that is later than some time. The oldest revisions may have no time, and the very newest may not have one yet. */
+/**
+ * Finds the first revision that is later than some time. The oldest revisions may have no time, and the very
+ * newest may not have one yet.
+ */
 async function bisect(
   newest: number,
   isLater: (period: RevisionTime) => boolean,
@@ -193,7 +205,10 @@ async function fetchRevisionTime(revision: number, client: Client): Promise<Revi
   return (await fetchRevisionTimes([revision], client))?.get(revision);
 }
 
-/** Returns the times at which revisions were written, or `undefined` for etcd, which records none. Any other failure is thrown, because ignoring it would lead a search to a wrong revision. */
+/**
+ * Returns the times at which revisions were written, or `undefined` for etcd, which records none. Any other
+ * failure is thrown, because ignoring it would lead a search to a wrong revision.
+ */
 export async function fetchRevisionTimes(
   revisions: readonly number[],
   client: Pick<Client, "inspection">,
@@ -207,7 +222,8 @@ async function* historyPages(
   { range, has }: KeySelection,
   client: Client,
 ): AsyncGenerator<KeyPage> {
-  // A filter such as one namespace selects a small part of the range. So only keys are listed, and only the selected values are fetched.
+  // A filter such as one namespace selects a small part of the range. So only keys are listed, and only the
+  // selected values are fetched.
   const keysOnly = has !== undefined;
   for await (const page of client.pages(range, { revision, keysOnly, timeoutMs: CALL_TIMEOUT_MS })) {
     const reads = page.keyValues

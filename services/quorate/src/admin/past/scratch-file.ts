@@ -7,8 +7,9 @@ import { invariant, writeUint64 } from "@quorate/base";
 const BLOCK_BYTES = 16;
 
 /**
- * A temporary file for data that may be secret. It has no name, so the system frees it when the process ends, also if it is killed.
- * A disk keeps the blocks of a freed file, so it is encrypted with a key that only this process has.
+ * A temporary file for data that may be secret. It has no name, so the system frees it when the process ends,
+ * also if it is killed. A disk keeps the blocks of a freed file, so it is encrypted with a key that only this
+ * process has.
  */
 export class ScratchFile implements Disposable {
   size = 0;

@@ -1,7 +1,12 @@
 /**
  * The evidence for deciding whether a snapshot is from the running cluster's own past.
  *
- * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been replaced, and two clusters with the same peer URLs have the same member ids. So only the data can decide. A Kubernetes cluster is identified by the UID of its namespace `kube-system`. But a clone has that UID too, so a sample of the live keys must also be in the snapshot, with the same values and revisions. Whatever keys are selected, the sample includes the last writes before the snapshot that the cluster still shows, because two clones differ in every write since they diverged.
+ * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been
+ * replaced, and two clusters with the same peer URLs have the same member ids. So only the data can decide. A
+ * Kubernetes cluster is identified by the UID of its namespace `kube-system`. But a clone has that UID too,
+ * so a sample of the live keys must also be in the snapshot, with the same values and revisions. Whatever
+ * keys are selected, the sample includes the last writes before the snapshot that the cluster still shows,
+ * because two clones differ in every write since they diverged.
  *
  * Without a UID, equal keys could come from the same script, so a shared member is needed as well.
  */
@@ -17,10 +22,16 @@ import type { Snapshot } from "./snapshot";
 export interface OriginEvidence {
   readonly snapshotRevision: number;
   readonly liveRevision: number;
-  /** The UID of the namespace `kube-system` in the snapshot. `undefined` if that namespace is missing or encrypted. */
+  /**
+   * The UID of the namespace `kube-system` in the snapshot. `undefined` if that namespace is missing or
+   * encrypted.
+   */
   readonly snapshotUid: string | undefined;
   readonly liveUid: string | undefined;
-  /** Keys that the cluster had at the snapshot's revision and may have changed since, each with what the snapshot has. */
+  /**
+   * Keys that the cluster had at the snapshot's revision and may have changed since, each with what the
+   * snapshot has.
+   */
   readonly sample: readonly { readonly live: KeyValue; readonly saved: KeyValue | undefined }[];
   readonly sharesMember: boolean;
 }
@@ -102,7 +113,10 @@ export async function requireOwnSnapshot(
     ]);
 }
 
-/** Returns the last revision up to `upTo` at which a key is known to have been written: its last change, or else its creation. */
+/**
+ * Returns the last revision up to `upTo` at which a key is known to have been written: its last change, or
+ * else its creation.
+ */
 function lastKnownWrite({ createRevision, modRevision }: KeyValue, upTo: number): number {
   return modRevision <= upTo ? modRevision : createRevision;
 }

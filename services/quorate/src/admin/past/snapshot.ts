@@ -117,7 +117,10 @@ export class Snapshot implements Disposable {
   }
 }
 
-/** Unpacks a zipped snapshot into a scratch file. A database needs random access, which a zip archive doesn't allow. */
+/**
+ * Unpacks a zipped snapshot into a scratch file. A database needs random access, which a zip archive doesn't
+ * allow.
+ */
 async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
   const archive = await openPromise(path);
   for await (const entry of archive.eachEntry()) {

@@ -7,8 +7,8 @@ const PAGE_KEYS = 1000;
 const JOB_KEY = /^(.+?)\/(jobs|ready|taken|delayed|dead|causes)\/\d{16}/s;
 
 /**
- * Returns the sorted names of the queues in a range that have jobs or are paused. Nothing registers a queue, so this reads the keys. It skips the
- * jobs of a queue that it has found.
+ * Returns the sorted names of the queues in a range that have jobs or are paused. Nothing registers a queue,
+ * so this reads the keys. It skips the jobs of a queue that it has found.
  */
 export async function findQueues(range: KeyRange, client: Pick<QuorateClient, "range">): Promise<string[]> {
   const names = new Set<string>();

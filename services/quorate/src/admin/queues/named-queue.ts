@@ -2,14 +2,20 @@ import type { Queue, QueueCounts, QuorateClient } from "@quorate/client";
 import { textLine } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
 
-/** Returns the queue with this name. It also accepts names that `client.queue` rejects, such as `mails/delayed`, because an operator must be able to reach their stored jobs. */
+/**
+ * Returns the queue with this name. It also accepts names that `client.queue` rejects, such as
+ * `mails/delayed`, because an operator must be able to reach their stored jobs.
+ */
 export function queueNamed(name: string, client: QuorateClient): Queue {
   if (name === "") throw usageError("The name of the queue is empty.");
   const end = name.slice(0, -1).lastIndexOf("/") + 1;
   return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
 }
 
-/** Prints a hint if a queue has no jobs. A queue exists only as the keys of its jobs, so a mistyped name looks like an empty queue, and isn't an error. */
+/**
+ * Prints a hint if a queue has no jobs. A queue exists only as the keys of its jobs, so a mistyped name looks
+ * like an empty queue, and isn't an error.
+ */
 export function warnIfMissing(name: string, { waiting, taken, dead, paused }: QueueCounts): void {
   if (waiting + taken + dead === 0 && paused !== true)
     process.stderr.write(

@@ -74,7 +74,10 @@ export function deadCommand(): Command {
     });
 }
 
-/** Formats jobs as a table. It shows unique ids, because a custom id may belong to several jobs. A unique id ends with the custom id. */
+/**
+ * Formats jobs as a table. It shows unique ids, because a custom id may belong to several jobs. A unique id
+ * ends with the custom id.
+ */
 function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
   const columns: Record<string, (job: FoundJob) => string | number | undefined> = {
     ID: (job) => job.uniqueId,
@@ -105,7 +108,10 @@ function jsonOfJob({
   return { id, uniqueId, state, attempts, ...times, reason, stack, value: value.toBase64() };
 }
 
-/** Formats one job, a field on each line. The continuation lines of a field are indented, so that a payload can't pose as another field. */
+/**
+ * Formats one job, a field on each line. The continuation lines of a field are indented, so that a payload
+ * can't pose as another field.
+ */
 function linesOfJob(job: FoundJob): string[] {
   const fields = {
     id: job.id,
@@ -138,7 +144,8 @@ async function printDeadJobs(
   for await (const job of queue.dead()) {
     hasMore = jobs.length === limit;
     if (hasMore) break;
-    // A custom id refers to the oldest dead job that has it, so later jobs with that id are shown with their unique id.
+    // A custom id refers to the oldest dead job that has it, so later jobs with that id are shown with their
+    // unique id.
     jobs.push({ ...deadJobFields(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
     ids.add(job.id);
   }
@@ -153,7 +160,10 @@ interface DeadJobFields {
   readonly [name: string]: string | number | undefined;
 }
 
-/** Returns the fields of a dead job to print. The JSON output has the whole payload in base64, like the value of a key. */
+/**
+ * Returns the fields of a dead job to print. The JSON output has the whole payload in base64, like the value
+ * of a key.
+ */
 function deadJobFields(
   { id, time, attempts, reason, stack, value, text }: DeadJob,
   isJson: boolean,

@@ -58,7 +58,8 @@ function ownerCommand(name: string, act: Action): Command {
   command.on("option:user", (user: string) => users.push(user));
   return command.action((prefix: Uint8Array | undefined) => {
     const { owner, login } = ownerAndLogin(prefix, users);
-    // Store the login in the command's options, because the advice that is printed after a failure reads them too.
+    // Store the login in the command's options, because the advice that is printed after a failure reads them
+    // too.
     return act(owner, command.setOptionValue("user", login).opts());
   });
 }

@@ -35,7 +35,8 @@ export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlag>> = {
 const LIMIT_MAX = 2 ** 50;
 
 /**
- * Splits the values of `--user`, which names both the owner of a quota and the user who logs in. Without a prefix, the last value without a password is the owner.
+ * Splits the values of `--user`, which names both the owner of a quota and the user who logs in. Without a
+ * prefix, the last value without a password is the owner.
  *
  * @param users All values of `--user`.
  * @throws {CommandError} The prefix is empty.

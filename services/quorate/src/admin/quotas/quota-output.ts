@@ -53,7 +53,10 @@ function titleOf(quota: Quota): string {
   return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
 }
 
-/** Returns a row for each limit of a quota. The usage of rates and watchers is empty, because members don't know it. */
+/**
+ * Returns a row for each limit of a quota. The usage of rates and watchers is empty, because members don't
+ * know it.
+ */
 function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit" | "share", string>[] {
   return QUOTA_LIMIT_NAMES.flatMap((resource) => {
     const field = QUOTA_LIMITS[resource];

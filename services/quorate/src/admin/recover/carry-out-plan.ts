@@ -60,7 +60,8 @@ export async function makeNewCluster(
   const expected = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)
     : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
-  // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the recovery intent, and not the witness.
+  // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the
+  // recovery intent, and not the witness.
   printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expected, wasRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);

@@ -26,7 +26,10 @@ export function readDirectory(path: string): RecoveryDirectory {
   };
 }
 
-/** Returns the data directories to examine: those of `--data-dir`, else that of `ETCD_DATA_DIR`, else the default ones that exist. */
+/**
+ * Returns the data directories to examine: those of `--data-dir`, else that of `ETCD_DATA_DIR`, else the
+ * default ones that exist.
+ */
 export function resolveDataDirectories(dataDirFlags: readonly string[] | undefined): string[] {
   const variable = process.env["ETCD_DATA_DIR"];
   const directories =
@@ -39,7 +42,10 @@ export function resolveDataDirectories(dataDirFlags: readonly string[] | undefin
   );
 }
 
-/** If the command runs as root, switches to the user who owns the data directories. Root must read nothing in them, and open no file that they name. */
+/**
+ * If the command runs as root, switches to the user who owns the data directories. Root must read nothing in
+ * them, and open no file that they name.
+ */
 export async function becomeOwnerOfAll(
   directories: readonly string[],
   flags: Parameters<typeof becomeServiceUser>[1],

@@ -32,7 +32,10 @@ export interface FoundBackup extends SurveyResponse {
   readonly point?: OpenRestorePoint;
 }
 
-/** Returns the backups in the store that `--from` names, or else in all known backup targets. A store that the user has named must be readable. */
+/**
+ * Returns the backups in the store that `--from` names, or else in all known backup targets. A store that the
+ * user has named must be readable.
+ */
 export async function findBackups(
   directories: readonly string[],
   flags: BackupFlags,
@@ -49,7 +52,8 @@ export async function findBackups(
     const lastBackup = mostAdvanced && { ...mostAdvanced, s3Files: sameTarget?.s3Files };
     const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
       findBackupsInTarget({ ...lastBackup, target: from, encryptionKeyFile }, directories, flags, stack);
-    // The store may have a copy of the known backups, or other backups that are not encrypted. So the known key is tried first, and then no key.
+    // The store may have a copy of the known backups, or other backups that are not encrypted. So the known
+    // key is tried first, and then no key.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
     const reading = hasKey
       ? read(keyFile).catch((error: unknown) =>
@@ -91,7 +95,10 @@ function unreadableTargetGap({ target, revision }: KnownTarget, error: unknown):
   return { gap: { name: BACKUP, why, howToRead: need } };
 }
 
-/** Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so the newest backup of the data directories' own cluster is returned too. */
+/**
+ * Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so
+ * the newest backup of the data directories' own cluster is returned too.
+ */
 async function findBackupsInTarget(
   target: KnownTarget,
   directories: readonly string[],
@@ -141,7 +148,10 @@ async function findBackupsInTarget(
   return [newest, older, ...gaps];
 }
 
-/** Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may lack the cluster's name. */
+/**
+ * Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may
+ * lack the cluster's name.
+ */
 function readClusterIdentity(
   directory: string,
 ): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
@@ -151,7 +161,10 @@ function readClusterIdentity(
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/** Chooses the backup history that the recovery compares with the data on disk: normally the newest. If several clusters ran at the same time, it is that of the directories' own cluster, or of its successor. */
+/**
+ * Chooses the backup history that the recovery compares with the data on disk: normally the newest. If
+ * several clusters ran at the same time, it is that of the directories' own cluster, or of its successor.
+ */
 function chooseHistory(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,

@@ -17,7 +17,10 @@ const STOP_TIMEOUT_MS = 60_000;
 const RESTART_TIMEOUT_MS = 10_000;
 const POLL_MS = 200;
 
-/** What a recovery intent must result in: the cluster's id and, for an in-place recovery, the time at which the intent was made. */
+/**
+ * What a recovery intent must result in: the cluster's id and, for an in-place recovery, the time at which
+ * the intent was made.
+ */
 export interface ExpectedOutcome {
   readonly clusterId: bigint;
   readonly intentTime: number;
@@ -27,7 +30,11 @@ export function hasPendingRecovery({ directory, nodeDir }: DataDirectoryHandle):
   return readRestoreIntent(directory) !== undefined || readInPlaceIntent(nodeDir) !== undefined;
 }
 
-/** Carries out the recovery intent that is stored in a data directory. A running member sees the intent too, and restarts. It then does the recovery itself, because it would exit if it found its log locked by this command. The command does the recovery only if the member doesn't come back. */
+/**
+ * Carries out the recovery intent that is stored in a data directory. A running member sees the intent too,
+ * and restarts. It then does the recovery itself, because it would exit if it found its log locked by this
+ * command. The command does the recovery only if the member doesn't come back.
+ */
 export async function finishRecovery(
   dataDir: DataDirectoryHandle,
   expected = readExpectedOutcome(dataDir),
@@ -60,7 +67,8 @@ export async function finishRecovery(
     throw new CommandError(
       `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
     );
-  // Wait until the recovered member runs again. The operator starts the former members next, and they join the new cluster only if it is running by then.
+  // Wait until the recovered member runs again. The operator starts the former members next, and they join
+  // the new cluster only if it is running by then.
   const willRestart = wasRunning && downMs < RESTART_TIMEOUT_MS;
   for (
     let ms = 0;

@@ -4,7 +4,8 @@ import { CommandError } from "../../terminal/command-error";
 
 /** Records the number of voters that the recovered cluster should get back. */
 export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
-  // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
+  // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still
+  // report them as missing.
   const earlier = expectedVoterCount(dataDir);
   const clusterIds =
     earlier === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];

@@ -11,7 +11,10 @@ import { resolveStoreAddress } from "../../connection/s3-settings";
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
 
-/** Returns every known backup target: those that the members in these directories have recorded, that of their agent, and that in this machine's settings. */
+/**
+ * Returns every known backup target: those that the members in these directories have recorded, that of their
+ * agent, and that in this machine's settings.
+ */
 export async function knownTargets(
   directories: readonly string[],
 ): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly SurveyGap[] }> {

@@ -66,7 +66,10 @@ function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
   );
 }
 
-/** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
+/**
+ * Names the revisions that only the other side has: those after the fork if it is the older cluster, and else
+ * all since its recovery.
+ */
 function revisionsOfOtherSide(
   otherSide: Ancestor,
   ownLineage: Lineage,

@@ -44,7 +44,10 @@ const PROMPTS = {
 /** Members notice within two election timeouts that their leader has lost its majority. */
 const LEADER_LOSS_MS = 3000;
 
-/** Builds `quorate recover`, which rebuilds the cluster from the most up-to-date copy after a permanent quorum loss. */
+/**
+ * Builds `quorate recover`, which rebuilds the cluster from the most up-to-date copy after a permanent quorum
+ * loss.
+ */
 export function recoverCommand(): Command {
   return new Command("recover")
     .description(
@@ -116,7 +119,10 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await new RecoveryRunner(directories, flags, stack).run();
 }
 
-/** Drives the pure `planRecovery`: gathers the inputs that it requests, prints, prompts, and carries out the recovery intent. */
+/**
+ * Drives the pure `planRecovery`: gathers the inputs that it requests, prints, prompts, and carries out the
+ * recovery intent.
+ */
 class RecoveryRunner {
   readonly #alreadyPrinted = new Set<object>();
   #backups: FoundBackup[] | undefined;

@@ -93,7 +93,10 @@ function clusterLivesText(sign: SignOfLife, keep: boolean): string {
   );
 }
 
-/** Returns the refusal for when something can't be read. That may have more data than the chosen copy, so the operator must choose the copy explicitly with `--use`. */
+/**
+ * Returns the refusal for when something can't be read. That may have more data than the chosen copy, so the
+ * operator must choose the copy explicitly with `--use`.
+ */
 function explicitChoiceText(remedy: string, chosen: string): string {
   return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosen)}.`;
 }

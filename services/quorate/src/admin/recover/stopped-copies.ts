@@ -35,7 +35,10 @@ export async function readStoppedCopy(
   });
 }
 
-/** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
+/**
+ * Reads the quarantined data in a data directory. They are all that is left if the data that replace them are
+ * lost too early.
+ */
 export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
     dataDirectoryHandle(dir).nodeDir,

@@ -30,11 +30,15 @@ import { runningCopy } from "../running-copy";
 import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
-/** How long a running member may take for a survey. It polls for the request between its other checks, and then waits for the members that are down. */
+/**
+ * How long a running member may take for a survey. It polls for the request between its other checks, and
+ * then waits for the members that are down.
+ */
 const SURVEY_TIMEOUT_MS = 8000;
 
 /**
- * Finds all copies of the cluster's data. It reads the local directories, queries the members that their brokers reach, and then all other members at their addresses. Nothing is changed.
+ * Finds all copies of the cluster's data. It reads the local directories, queries the members that their
+ * brokers reach, and then all other members at their addresses. Nothing is changed.
  *
  * @param ignoresOthers See {@link buildSurvey}.
  */
@@ -100,7 +104,8 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
-  // The secret in a member's directory lets the directory's owner query the members directly, without a user or a certificate.
+  // The secret in a member's directory lets the directory's owner query the members directly, without a user
+  // or a certificate.
   const login = memberLogin(directory, "admin", "inner");
   const lockHolderPid = logLockHolder(directory);
   const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
@@ -164,7 +169,10 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   }
 }
 
-/** Returns true if data that couldn't be read may still be intact. Corrupt data are known to be useless, unlike data that an OS error hides. RocksDB reports the OS error only as text. */
+/**
+ * Returns true if data that couldn't be read may still be intact. Corrupt data are known to be useless,
+ * unlike data that an OS error hides. RocksDB reports the OS error only as text.
+ */
 function mayBeIntact(error: unknown): boolean {
   return (
     error instanceof StorageFormatError ||
@@ -229,7 +237,10 @@ async function queryRetiredCopy(
   return undefined;
 }
 
-/** Returns the pid of the process that has the member's log open. A member opens its log after its broker has started. */
+/**
+ * Returns the pid of the process that has the member's log open. A member opens its log after its broker has
+ * started.
+ */
 export function logLockHolder(directory: string): number | undefined {
   return lockHolder(join(dataDirectoryHandle(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
@@ -240,7 +251,8 @@ async function queryAtAddresses(
 ): Promise<SurveyResponse> {
   if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
-  // A stopped copy lacks the client addresses of members that first started after it stopped. These members may well form a live cluster.
+  // A stopped copy lacks the client addresses of members that first started after it stopped. These members
+  // may well form a live cluster.
   if (clientUrls.length === 0)
     return {
       gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },

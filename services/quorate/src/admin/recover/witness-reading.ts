@@ -15,7 +15,10 @@ export interface WitnessDependencies {
 }
 
 const REAL_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
-/** How long the witness is watched. A leader that misses a voter writes a witness note within this time, even if its store is slow. */
+/**
+ * How long the witness is watched. A leader that misses a voter writes a witness note within this time, even
+ * if its store is slow.
+ */
 export const WITNESS_WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_MS = 1000;
 
@@ -43,7 +46,10 @@ async function readOnce(
   return { objects: readings.map(([object]) => object), notes: readings.flatMap(([, notes]) => notes) };
 }
 
-/** Polls the witness until a note changes, or until none has changed for so long that their writers must be down. The age of a note can't show that, because clocks may differ. */
+/**
+ * Polls the witness until a note changes, or until none has changed for so long that their writers must be
+ * down. The age of a note can't show that, because clocks may differ.
+ */
 export async function awaitNextNote(
   before: WitnessReading,
   survey: Survey,

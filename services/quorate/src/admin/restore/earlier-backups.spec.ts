@@ -31,7 +31,8 @@ describe.each([
   });
 });
 
-// Build 4edbb2b1 wrote them: in state format 3, with a large value, and with users and the key of their tokens.
+// Build 4edbb2b1 wrote them: in state format 3, with a large value, and with users and the key of their
+// tokens.
 describe("backups with the key of tokens", () => {
   it.each([
     [3, 3932063243],
@@ -75,7 +76,8 @@ describe("backups of format 2", () => {
   });
 });
 
-// A full backup, 60 merged pieces and two single ones. A lease is granted at revision 3, and revoked at 62. These files must never change.
+// A full backup, 60 merged pieces and two single ones. A lease is granted at revision 3, and revoked at 62.
+// These files must never change.
 describe("backups of format 3", () => {
   it.each([
     [3, 2645865002, 2],

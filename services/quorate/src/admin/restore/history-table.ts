@@ -3,7 +3,10 @@ import { decodeUtf8 } from "@quorate/base";
 import { table } from "../../output/output-format";
 import { secondText } from "../../terminal/time-text";
 
-/** Formats a table that helps a person distinguish the backup histories of one cluster name. It has no line break at its end. */
+/**
+ * Formats a table that helps a person distinguish the backup histories of one cluster name. It has no line
+ * break at its end.
+ */
 export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
     history.id,
@@ -18,7 +21,10 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   return decodeUtf8(table(head, rows)).trimEnd();
 }
 
-/** Returns the number of keys in the last backup of a history that records it. An incremental backup has that number only in its `lineage` blob, if at all. */
+/**
+ * Returns the number of keys in the last backup of a history that records it. An incremental backup has that
+ * number only in its `lineage` blob, if at all.
+ */
 export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {

@@ -48,7 +48,8 @@ export function withInstalledDefaults(
 }
 
 /**
- * Checks that the installed member's data directory is empty, or can be created. The units use only this directory, so the usual advice to choose another one would not help.
+ * Checks that the installed member's data directory is empty, or can be created. The units use only this
+ * directory, so the usual advice to choose another one would not help.
  *
  * @throws {CommandError} It is neither.
  */
@@ -86,14 +87,19 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
   );
 }
 
-/** Returns true if the target is a local directory that each of several machines has on its own disk, as `quorate init --local-backups` sets it up. */
+/**
+ * Returns true if the target is a local directory that each of several machines has on its own disk, as
+ * `quorate init --local-backups` sets it up.
+ */
 function isPerMachineTarget(from: string): boolean {
   const member = resolve(from) === LOCAL_BACKUPS ? readableMember() : undefined;
   return member?.backups?.target === LOCAL_BACKUPS && (member.members?.includes(",") ?? true);
 }
 
 /**
- * Switches from root to the user of the systemd units, because that user can write the settings that name the backups and their keys. If the member's data directory is being restored, that user is made its owner first, as systemd would do when it starts the units.
+ * Switches from root to the user of the systemd units, because that user can write the settings that name the
+ * backups and their keys. If the member's data directory is being restored, that user is made its owner
+ * first, as systemd would do when it starts the units.
  *
  * @throws {CommandError} That user can't create another directory that the flags name.
  */
@@ -107,7 +113,8 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((candidate) => existsSync(candidate)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // Root reads the files named in the flags that are passed here. It must not do so for a key file whose path comes from the settings.
+  // Root reads the files named in the flags that are passed here. It must not do so for a key file whose path
+  // comes from the settings.
   const isKeyFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
   if (isKeyFromSettings) await becomeServiceUser(owner);
   else await becomeServiceUser(owner, flags);
@@ -121,7 +128,10 @@ export async function becomeInstalledUser(
   ]);
 }
 
-/** Returns true if this user may write to the directory or, if it doesn't exist, to its nearest existing parent. */
+/**
+ * Returns true if this user may write to the directory or, if it doesn't exist, to its nearest existing
+ * parent.
+ */
 function canCreate(path: string): boolean {
   if (!existsSync(path)) return canCreate(dirname(path));
   try {

@@ -61,7 +61,9 @@ export function chooseLayout(
   }
 }
 
-/** The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster. */
+/**
+ * The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster.
+ */
 function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   const name = flags.name ?? "default";
   // Without a token this may be a copy beside a cluster that still runs, so it gets a name of its own.
@@ -104,7 +106,10 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   };
 }
 
-/** Returns the command that starts the member, at its advertised host only. Its directory knows the cluster and the other members. */
+/**
+ * Returns the command that starts the member, at its advertised host only. Its directory knows the cluster
+ * and the other members.
+ */
 function memberStartCommand(name: string, dataDir: string, advertised: readonly string[]): string {
   const args = [
     `${commandName()} member`,
@@ -135,7 +140,10 @@ function advertisedPeerUrls(
   return [...(ownMember?.peerUrls ?? [])];
 }
 
-/** The layout for a separate raft-node. Unless the flags give the ids, they are derived from the names, as in a new cluster. */
+/**
+ * The layout for a separate raft-node. Unless the flags give the ids, they are derived from the names, as in
+ * a new cluster.
+ */
 function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
   const cluster = clusterName("--cluster", requireFlag(flags, "cluster"));
   const name = requireFlag(flags, "name");

@@ -1,4 +1,7 @@
-/** The instructions that are printed after `quorate restore`. Only one member is restored. The others start empty, and get their data from it. */
+/**
+ * The instructions that are printed after `quorate restore`. Only one member is restored. The others start
+ * empty, and get their data from it.
+ */
 import { hexId, printable } from "@quorate/base";
 import { shellQuote } from "../../terminal/command-name";
 import type { RestoreLayout } from "./layouts";

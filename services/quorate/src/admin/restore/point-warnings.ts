@@ -4,7 +4,10 @@ import { timeText } from "../../terminal/time-text";
 /** How many clock jumps are reported. The newest few are enough to show the problem. */
 const REPORTED_JUMPS_MAX = 3;
 
-/** Returns a warning that names the later revisions which may also have been written by the requested time. They are from its last two seconds at most. */
+/**
+ * Returns a warning that names the later revisions which may also have been written by the requested time.
+ * They are from its last two seconds at most.
+ */
 export function laterRevisionsWarning({ revision, time, next }: RestorePoint, flag: string): string[] {
   if (next === undefined || next.revision === revision) return [];
   return [

@@ -35,7 +35,10 @@ export function commandWith(dropped: readonly string[], added: readonly string[]
   return rewriteCommandLine(withAbsoluteTimes(originalArgs()), dropped, added);
 }
 
-/** Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and `undelete` without `--as-of`. */
+/**
+ * Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and
+ * `undelete` without `--as-of`.
+ */
 export function withPointFlags(plan: RestorePlan): string {
   const { history, target } = requestForPlan(plan);
   return commandWith(
@@ -51,7 +54,8 @@ export function withAsOf({ point }: RestorePlan): string {
 }
 
 /**
- * Turns a refusal of the restore planner into a `CommandError` that lists the alternatives. Other errors are returned unchanged.
+ * Turns a refusal of the restore planner into a `CommandError` that lists the alternatives. Other errors are
+ * returned unchanged.
  *
  * @returns Other errors as they are.
  */

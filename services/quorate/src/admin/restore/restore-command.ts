@@ -199,7 +199,10 @@ function restoreSummary(
   );
 }
 
-/** Runs `action`, and reports an error that has a code in one line. Any other error is unexpected, and its stack is shown. */
+/**
+ * Runs `action`, and reports an error that has a code in one line. Any other error is unexpected, and its
+ * stack is shown.
+ */
 async function withRestoreErrors(dataDir: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();

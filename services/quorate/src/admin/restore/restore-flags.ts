@@ -12,7 +12,9 @@ export interface BackupChoice {
   readonly from: string;
   /** The name of the cluster that was backed up. `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
-  /** The id of the backup history to read. `undefined`: the history that has replaced all others of that name. */
+  /**
+   * The id of the backup history to read. `undefined`: the history that has replaced all others of that name.
+   */
   readonly history?: string;
   readonly backup?: string;
   readonly toRevision?: string;
@@ -42,7 +44,9 @@ export interface RestoreFlags extends BackupChoice {
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
   readonly members?: string;
-  /** Whose users, roles and quotas to take, if they have changed between the backups around the restore point. */
+  /**
+   * Whose users, roles and quotas to take, if they have changed between the backups around the restore point.
+   */
   readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
   readonly markCompacted?: boolean;
@@ -82,7 +86,10 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
   return bumpRevision === undefined ? 0 : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
-/** Returns true if the restored cluster's revision jumps ahead by an amount that is derived from the clock. That is the default. */
+/**
+ * Returns true if the restored cluster's revision jumps ahead by an amount that is derived from the clock.
+ * That is the default.
+ */
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
   return bumpRevision === undefined && keepRevisions !== true;
 }

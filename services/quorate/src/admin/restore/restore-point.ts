@@ -32,7 +32,9 @@ type RestoreInput = Pick<StateRestoreRequest, "backups" | "revision" | "expected
 /** Chooses a history if the flags don't. */
 type HistoryChooser = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
 
-/** The store has backups of the cluster, but all are corrupt, unreadable for this user, or need another key. */
+/**
+ * The store has backups of the cluster, but all are corrupt, unreadable for this user, or need another key.
+ */
 export class NoReadableBackupError extends NoSuchBackupError {}
 
 /** A restore point that the restore planner has accepted, with the means to read it. */
@@ -47,9 +49,11 @@ export interface ResolvedRestorePoint extends RestorePlan {
   /** Returns the backups that can't be used, including those that `read` has found. */
   problems(): ListedTarget["problems"];
   /**
-   * Calls `action` to read the backups. If it finds one corrupt or unreadable, and other backups lead to the same state, it is called again with those.
+   * Calls `action` to read the backups. If it finds one corrupt or unreadable, and other backups lead to the
+   * same state, it is called again with those.
    *
-   * @throws {CommandError} No other backups lead to that state. The error names the newest state that is left.
+   * @throws {CommandError} No other backups lead to that state. The error names the newest state that is
+   *   left.
    */
   read<T>(action: (plan: RestorePlan, state: RestoreInput) => Promise<T>): Promise<T>;
 }
@@ -88,7 +92,8 @@ export async function openRestorePoint(
 /**
  * Finds the restore point that the flags choose in a repository.
  *
- * @throws {CommandError} The backups don't have exactly that point. The error lists the alternatives, and has the restore planner's error as its cause.
+ * @throws {CommandError} The backups don't have exactly that point. The error lists the alternatives, and has
+ *   the restore planner's error as its cause.
  */
 export async function findRestorePoint(
   repository: BackupRepository,

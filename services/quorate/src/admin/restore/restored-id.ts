@@ -2,7 +2,10 @@ import { hexId } from "@quorate/base";
 import { bootstrapClusterId } from "@quorate/member-directory";
 
 /**
- * Returns the cluster id for a restore under the former name. With the same name and members, the derived id may be that of an earlier cluster. The backups of both would be in one directory, where only the id distinguishes them, and a chain could mix their data. The new id can't be random, because each member is restored on its own machine.
+ * Returns the cluster id for a restore under the former name. With the same name and members, the derived id
+ * may be that of an earlier cluster. The backups of both would be in one directory, where only the id
+ * distinguishes them, and a chain could mix their data. The new id can't be random, because each member is
+ * restored on its own machine.
  *
  * @param backup The id of the last backup that is restored.
  * @param usedIds The ids of the clusters that have backups under this name.

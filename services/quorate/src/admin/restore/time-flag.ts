@@ -4,7 +4,9 @@ import { usageError } from "../../terminal/command-error";
 export interface ParsedTime {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** The age in seconds, if the time was given as one. The same text then means a different time in each run. */
+  /**
+   * The age in seconds, if the time was given as one. The same text then means a different time in each run.
+   */
   readonly age?: number;
 }
 
@@ -16,14 +18,23 @@ const UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
   [/^(?:w|weeks?)$/, 604_800],
 ];
 const AMOUNT_WITH_UNIT = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
-/** Matches a timestamp as `date`, git and Go print it. A space may replace the `T` and precede the zone, whose name may follow its offset. */
+/**
+ * Matches a timestamp as `date`, git and Go print it. A space may replace the `T` and precede the zone, whose
+ * name may follow its offset.
+ */
 const TIMESTAMP =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)$/i;
 
-/** The time at which the command started. Ages count from it, so a flag gives the same time whenever it is parsed. */
+/**
+ * The time at which the command started. Ages count from it, so a flag gives the same time whenever it is
+ * parsed.
+ */
 export const STARTED_AT = Math.floor(performance.timeOrigin);
 
-/** Returns the arguments with each age replaced by a timestamp. An age would mean a later time when the command is run again. */
+/**
+ * Returns the arguments with each age replaced by a timestamp. An age would mean a later time when the
+ * command is run again.
+ */
 export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): string[] {
   // The name of a plan already contains its timestamp.
   if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];

@@ -116,7 +116,8 @@ function checkProgress(
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
   return withClient(flags, async (client) => {
-    // A linearizable read shows that the cluster serves. Unlike the status, it doesn't need the gateway's own member.
+    // A linearizable read shows that the cluster serves. Unlike the status, it doesn't need the gateway's own
+    // member.
     const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
     if (clusterId !== move.clusterId) return "the former cluster still answers";
     const members = await client.members();
@@ -134,7 +135,10 @@ function checkProgress(
   });
 }
 
-/** Prints progress messages. With `-w json` they go to standard error, so that standard output has only the result. */
+/**
+ * Prints progress messages. With `-w json` they go to standard error, so that standard output has only the
+ * result.
+ */
 function printLines({ writeOut }: SiteFlags, ...lines: readonly string[]): void {
   (writeOut === "json" ? process.stderr : process.stdout).write(textLines(lines.map(printable)));
 }

@@ -11,7 +11,10 @@ import { ProgressBar } from "../../terminal/progress-line";
 import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-output";
 
 const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/** How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a starting member would wait for this process on a busy machine. */
+/**
+ * How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a
+ * starting member would wait for this process on a busy machine.
+ */
 const NICENESS = 5;
 const DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
 
@@ -85,7 +88,10 @@ async function check(
   process.exitCode = exitCodeOf(all);
 }
 
-/** Parses etcd's flags as a member would. Flags that a member rejects become findings. The other checks then continue without them, so that one run reports everything. */
+/**
+ * Parses etcd's flags as a member would. Flags that a member rejects become findings. The other checks then
+ * continue without them, so that one run reports everything.
+ */
 function optionsToCheck(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
   /** True if only the flags that name the data directory could be used. */
@@ -109,7 +115,8 @@ function optionsToCheck(args: readonly string[]): {
     });
   const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
     !rejectedSources.has(source) && !rejectedSources.has(`--${name}`);
-  // The parser checks flag names first, then their values, and then their combination. So parse repeatedly, each time without the flags rejected so far.
+  // The parser checks flag names first, then their values, and then their combination. So parse repeatedly,
+  // each time without the flags rejected so far.
   let parsed = tryParse(undefined);
   for (let rejectedCount = 0; parsed === undefined && rejectedSources.size > rejectedCount;) {
     rejectedCount = rejectedSources.size;

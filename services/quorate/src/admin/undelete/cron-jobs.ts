@@ -1,7 +1,9 @@
 /**
  * Decides whether a restored CronJob would repeat a run.
  *
- * Kubernetes starts the newest scheduled run that is later than the last one in the `status`. If that run became due after the deletion, the CronJob just continues its schedule. But if it happened before the deletion, the old `status` doesn't record it, and it would run again.
+ * Kubernetes starts the newest scheduled run that is later than the last one in the `status`. If that run
+ * became due after the deletion, the CronJob just continues its schedule. But if it happened before the
+ * deletion, the old `status` doesn't record it, and it would run again.
  */
 import { cronSchedule } from "@quorate/backup-agent";
 import { equalBytes } from "@quorate/base";
@@ -21,7 +23,8 @@ export function mayRepeatRun(old: Uint8Array, time: number, deleted?: Uint8Array
   if (valueAt(spec, "suspend") === true) return false;
   const earliestStart = time - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
   const timeZone = textAt(spec, "timeZone");
-  // Without a time zone, a CronJob uses that of kube-controller-manager: UTC in a container, and otherwise most likely this machine's.
+  // Without a time zone, a CronJob uses that of kube-controller-manager: UTC in a container, and otherwise
+  // most likely this machine's.
   const zones =
     timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {

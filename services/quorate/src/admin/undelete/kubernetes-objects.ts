@@ -1,4 +1,7 @@
-/** Extracts what an undo needs to know about a stored Kubernetes object. The summary is small, so a plan doesn't have to keep the object or decode it again. */
+/**
+ * Extracts what an undo needs to know about a stored Kubernetes object. The summary is small, so a plan
+ * doesn't have to keep the object or decode it again.
+ */
 import type { KeyValue } from "@quorate/client";
 import {
   decodeValue,
@@ -17,12 +20,18 @@ export interface ObjectOwner {
   readonly uid: string | undefined;
   /** The keys under which the owner may be stored: in its dependant's namespace, or cluster-scoped. */
   readonly keys: readonly string[];
-  /** False for a custom resource. Its definition may choose any plural, so its real key may not be among `keys`. */
+  /**
+   * False for a custom resource. Its definition may choose any plural, so its real key may not be among
+   * `keys`.
+   */
   readonly isBuiltIn: boolean;
   readonly isController: boolean;
 }
 
-/** What an undo knows about a Kubernetes object. For an encrypted object, only the fields from its key are known. */
+/**
+ * What an undo knows about a Kubernetes object. For an encrypted object, only the fields from its key are
+ * known.
+ */
 export interface KubernetesObject extends RegistryKey {
   /** The resource with its group, such as `pods` or `example.com/databases`. */
   readonly path: string;
@@ -32,7 +41,10 @@ export interface KubernetesObject extends RegistryKey {
   readonly uid: string | undefined;
   /** The objects without which Kubernetes deletes this one. For a PersistentVolume, that may be its claim. */
   readonly owners: readonly ObjectOwner[];
-  /** True if the object has a `deletionTimestamp`. Kubernetes sets it on a namespace, a pod, or an object with finalizers before it deletes the key. */
+  /**
+   * True if the object has a `deletionTimestamp`. Kubernetes sets it on a namespace, a pod, or an object with
+   * finalizers before it deletes the key.
+   */
   readonly isBeingDeleted: boolean;
   /** True for Endpoints and EndpointSlices that a controller fills. */
   readonly listsPods: boolean;
@@ -44,14 +56,18 @@ export interface KubernetesObject extends RegistryKey {
   readonly isUnfinished: boolean;
 }
 
-/** These patterns match the part of a key after the API server's prefix, if that prefix is unknown. Of the cluster-scoped objects, only namespaces and volumes matter to an undo. */
+/**
+ * These patterns match the part of a key after the API server's prefix, if that prefix is unknown. Of the
+ * cluster-scoped objects, only namespaces and volumes matter to an undo.
+ */
 const NAMESPACED_PATH = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
 const CLUSTER_SCOPED_PATH = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
 
 /**
  * Summarizes the Kubernetes object in a key. Returns `undefined` for a key that Kubernetes didn't write.
  *
- * @param knownPrefix The API server's prefix, if the user has said that these are Kubernetes keys. Otherwise the value must show that.
+ * @param knownPrefix The API server's prefix, if the user has said that these are Kubernetes keys. Otherwise
+ *   the value must show that.
  */
 export function kubernetesObjectOf(
   { keyText, value }: KeyValue,
@@ -116,7 +132,10 @@ function ownersOf(
   );
 }
 
-/** Returns true if a controller maintains this Endpoints object. It leaves a label since Kubernetes 1.33, and an annotation after most changes. */
+/**
+ * Returns true if a controller maintains this Endpoints object. It leaves a label since Kubernetes 1.33, and
+ * an annotation after most changes.
+ */
 function isControllerManaged(endpoints: Json | undefined): boolean {
   const label = valueAt(endpoints, "metadata", "labels", "endpoints.kubernetes.io/managed-by");
   const trigger = valueAt(
@@ -152,7 +171,10 @@ function hasEnded(job: Json | undefined): boolean {
   );
 }
 
-/** Returns true for a run-to-completion Pod that hasn't finished. A Pod that is always restarted doesn't count. */
+/**
+ * Returns true for a run-to-completion Pod that hasn't finished. A Pod that is always restarted doesn't
+ * count.
+ */
 function isStillToRun(pod: Json | undefined): boolean {
   const isService = (textAt(pod, "spec", "restartPolicy") ?? "Always") === "Always";
   return !isService && !["Succeeded", "Failed"].includes(textAt(pod, "status", "phase") ?? "");

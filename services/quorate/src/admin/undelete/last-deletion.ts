@@ -26,7 +26,8 @@ const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 /**
  * Finds the deleted keys of a range, with the values that they had.
  *
- * @param afterRevision All deletions after this revision count. Default: only the last one, even if its keys are back, so that a repeated command doesn't undo an earlier deletion.
+ * @param afterRevision All deletions after this revision count. Default: only the last one, even if its keys
+ *   are back, so that a repeated command doesn't undo an earlier deletion.
  * @throws {CommandError} There is no such deletion.
  */
 export async function lastDeletion(
@@ -91,7 +92,10 @@ export async function lastDeletion(
   return { source: "history", pages: pages(), warnings, gaps, deletions };
 }
 
-/** Searches the history backwards in growing windows, and stops at the first that has a deletion. Each search is expensive, because the store reads the changes of all keys. */
+/**
+ * Searches the history backwards in growing windows, and stops at the first that has a deletion. Each search
+ * is expensive, because the store reads the changes of all keys.
+ */
 async function findDeletions(
   range: KeyRange,
   afterRevision: number | undefined,
@@ -132,7 +136,8 @@ async function* lastValues(
 }
 
 /**
- * Returns one range that covers many keys, because a range read costs half as much as single reads. Returns `undefined` if most keys in that range at that revision are unrelated.
+ * Returns one range that covers many keys, because a range read costs half as much as single reads. Returns
+ * `undefined` if most keys in that range at that revision are unrelated.
  *
  * @param keys In key order.
  */

@@ -1,7 +1,10 @@
 /**
- * Keeps an object's live `status` through an undo. The status records what controllers have seen and done, so an old one would make them do it again.
+ * Keeps an object's live `status` through an undo. The status records what controllers have seen and done, so
+ * an old one would make them do it again.
  *
- * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose fields that this build doesn't know, or digits of a number. The generation is incremented too, because a controller ignores a generation that it has already observed.
+ * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose
+ * fields that this build doesn't know, or digits of a number. The generation is incremented too, because a
+ * controller ignores a generation that it has already observed.
  */
 import { concatBytes, decodeUtf8, utf8 } from "@quorate/base";
 import {
@@ -19,7 +22,10 @@ import {
 import { Writer } from "protobufjs/minimal";
 
 const MAGIC_BYTES = "k8s\0".length;
-/** Protobuf field numbers: of the object in its envelope, of the metadata in any object, and of the generation in the metadata. */
+/**
+ * Protobuf field numbers: of the object in its envelope, of the metadata in any object, and of the generation
+ * in the metadata.
+ */
 const FIELD = { object: 2, metadata: 1, generation: 7 };
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
 
@@ -42,7 +48,10 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   );
 }
 
-/** Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no splice. */
+/**
+ * Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no
+ * splice.
+ */
 export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array | undefined {
   const old = decodeValue(past);
   const current = decodeValue(live);

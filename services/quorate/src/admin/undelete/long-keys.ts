@@ -6,7 +6,9 @@ const SHORT_KEY_BYTES = 1024;
 const SHOWN_CHARACTERS = 200;
 
 /**
- * Checks that the cluster accepts the longest key, which may have been written before there was a limit on key length. The check writes nothing, because a cluster enforces that limit even in a branch of a transaction that never runs.
+ * Checks that the cluster accepts the longest key, which may have been written before there was a limit on
+ * key length. The check writes nothing, because a cluster enforces that limit even in a branch of a
+ * transaction that never runs.
  *
  * @throws {CommandError} The cluster rejects the key.
  */

@@ -8,7 +8,10 @@ export interface KubernetesNamespace {
   readonly name: string;
 }
 
-/** Returns warnings for the undo of a namespace: what restoring its keys doesn't bring back, and what may block it. */
+/**
+ * Returns warnings for the undo of a namespace: what restoring its keys doesn't bring back, and what may
+ * block it.
+ */
 export async function namespaceWarnings(
   { prefix, name }: KubernetesNamespace,
   steps: readonly UndoStep[],

@@ -1,9 +1,13 @@
 /**
  * Applies the undo rules that depend on an object's owners.
  *
- * Kubernetes deletes an object when none of its owners exists with the UID that the object names. Restoring such an object is merely useless if it is missing. But overwriting a live one, which a new owner has adopted since, would get it deleted.
+ * Kubernetes deletes an object when none of its owners exists with the UID that the object names. Restoring
+ * such an object is merely useless if it is missing. But overwriting a live one, which a new owner has
+ * adopted since, would get it deleted.
  *
- * Some objects are created by their controller on demand, and an old one would only compete with its successor. They are restored only together with that controller. Pods and EndpointSlices also need a missing namespace: in an existing one, the controller replaces them first.
+ * Some objects are created by their controller on demand, and an old one would only compete with its
+ * successor. They are restored only together with that controller. Pods and EndpointSlices also need a
+ * missing namespace: in an existing one, the controller replaces them first.
  */
 import type { KeyValue } from "@quorate/client";
 import { kubernetesObjectOf, type KubernetesObject, type ObjectOwner } from "./kubernetes-objects";
@@ -35,7 +39,10 @@ export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
   return new Set(owners.filter((owner) => stepOf(owner) === undefined).flatMap(({ keys }) => keys));
 }
 
-/** Returns the namespaces that the steps create. Until then, the API server refuses to create anything in them. */
+/**
+ * Returns the namespaces that the steps create. Until then, the API server refuses to create anything in
+ * them.
+ */
 export function missingNamespaces(steps: readonly UndoStep[]): Set<string | undefined> {
   const created = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
   return new Set(created.map(({ object }) => object!.name));
@@ -78,13 +85,15 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
     const ownerExists = object!.owners.map((owner) => exists(owner, object!));
     if (action === "create")
       return ownerExists.length > 0 && ownerExists.every((doesExist) => doesExist === false);
-    // A live object is overwritten only if one of its old owners is known to exist, or if it keeps an owner that it has now.
+    // A live object is overwritten only if one of its old owners is known to exist, or if it keeps an owner
+    // that it has now.
     const keepsOwner = object!.owners.some(({ uid }) =>
       liveObject!.owners.some((owner) => owner.uid === uid),
     );
     return ownerExists.length > 0 && !ownerExists.includes(true) && !keepsOwner;
   };
-  // An encrypted value hides its owners, so it overwrites a live object only if no possible owner stays deleted.
+  // An encrypted value hides its owners, so it overwrites a live object only if no possible owner stays
+  // deleted.
   const mayOwn = (step: UndoStep): boolean => ![...SHORT_LIVED, "events"].includes(step.object!.path);
   for (let count = -1; count < skipped.size;) {
     count = skipped.size;

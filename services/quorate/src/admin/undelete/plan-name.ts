@@ -1,4 +1,8 @@
-/** The name of an undo plan pins both of its revisions, because the history loses the times of old revisions. It also has a checksum of the request and the cluster and, for an age such as 10m, the time that this age meant. */
+/**
+ * The name of an undo plan pins both of its revisions, because the history loses the times of old revisions.
+ * It also has a checksum of the request and the cluster and, for an age such as 10m, the time that this age
+ * meant.
+ */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
 import { usageError } from "../../terminal/command-error";

@@ -43,7 +43,9 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unchanged: number;
   /** The number of keys that exist now and didn't then. An undo deletes nothing. */
   readonly newer: number;
-  /** True if an earlier plan's revision is compacted, so that it is unknown which keys were deleted after it. */
+  /**
+   * True if an earlier plan's revision is compacted, so that it is unknown which keys were deleted after it.
+   */
   readonly missesDeletions: boolean;
   /** The keys that an interrupted attempt at the same plan has written. */
   readonly resumed: readonly UndoStep[];
@@ -51,7 +53,10 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unmatched: readonly string[];
 }
 
-/** The limits of one undo. Its keys stay in memory until they are written, and their values in a {@link ValueSpool}. */
+/**
+ * The limits of one undo. Its keys stay in memory until they are written, and their values in a
+ * {@link ValueSpool}.
+ */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
@@ -82,7 +87,8 @@ export async function readPlan(
   let liveRevision = 0;
   let deletedLater: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
-    // The live revision is read only after the first page, because that page may take so long to come from a backup that an earlier revision would be compacted.
+    // The live revision is read only after the first page, because that page may take so long to come from a
+    // backup that an earlier revision would be compacted.
     if (liveRevision === 0) {
       liveRevision = (await currentHeader(selection, client)).revision;
       if ((earlierPlanAt ?? 0) > liveRevision)
@@ -156,7 +162,10 @@ export async function readPlan(
   };
 }
 
-/** Reads the live version of a key. Its earlier versions are read only for a Kubernetes object that was recreated, or has changed since the plan. */
+/**
+ * Reads the live version of a key. Its earlier versions are read only for a Kubernetes object that was
+ * recreated, or has changed since the plan.
+ */
 async function liveVersions(
   past: KeyValue,
   liveRevision: number,
@@ -212,7 +221,10 @@ async function readSurroundings(
   return { live, usedEncryptionKeys: usedKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 
-/** Returns the last values of the deleted CronJobs. The history is read only if a missing CronJob may repeat a run. */
+/**
+ * Returns the last values of the deleted CronJobs. The history is read only if a missing CronJob may repeat a
+ * run.
+ */
 async function deletedCronJobs(
   steps: readonly UndoStep[],
   after: number,
@@ -262,7 +274,10 @@ export async function endedLeases(
   return ended;
 }
 
-/** Returns the uncertain steps whose old value turns out to be certain. That is so if the key was unchanged at `latest`, the last revision that may be from before the given time. */
+/**
+ * Returns the uncertain steps whose old value turns out to be certain. That is so if the key was unchanged at
+ * `latest`, the last revision that may be from before the given time.
+ */
 async function provenSteps(
   steps: readonly UndoStep[],
   past: PastKeys,
@@ -286,7 +301,10 @@ async function provenSteps(
   return proven;
 }
 
-/** Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the history doesn't have all of them. */
+/**
+ * Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the history
+ * doesn't have all of them.
+ */
 async function deletedAfter(
   revision: number,
   selection: KeySelection,

@@ -13,7 +13,10 @@ const REMEDY =
   "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, give --as-of a time before that. " +
   "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
-/** Describes what has happened to a key since the undo wrote it. Returns `undefined` if it is still the same object. */
+/**
+ * Describes what has happened to a key since the undo wrote it. Returns `undefined` if it is still the same
+ * object.
+ */
 export function describeObjectLoss(
   { writtenAt = Infinity, object }: UndoStep,
   current: KeyValue | undefined,

@@ -1,10 +1,13 @@
 import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 
-/** The flags that choose what an undo reads and writes. They would be wrong for the command that reverts it. */
+/**
+ * The flags that choose what an undo reads and writes. They would be wrong for the command that reverts it.
+ */
 const DROPPED_FLAGS = ["--as-of", "--plan", "--history", "--cluster-of", "--rerun", "--confirm"];
 
 /**
- * Returns the command that reverts an undo: the same keys and the same connection, as of the revision before its first write.
+ * Returns the command that reverts an undo: the same keys and the same connection, as of the revision before
+ * its first write.
  *
  * @param args The arguments of the undo, without the program.
  */

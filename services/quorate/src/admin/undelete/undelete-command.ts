@@ -73,7 +73,8 @@ function collect(value: string, others: readonly string[] = []): string[] {
 /**
  * Validates the flags.
  *
- * @throws {CommandError} A flag has an invalid value, or doesn't apply to the chosen source: history, backups or snapshot.
+ * @throws {CommandError} A flag has an invalid value, or doesn't apply to the chosen source: history, backups
+ *   or snapshot.
  */
 function checkFlags(flags: UndoFlags): void {
   const { asOf, from, rev } = flags;

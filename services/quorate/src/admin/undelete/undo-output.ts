@@ -25,7 +25,10 @@ import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type U
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /** The plan's name. `undefined` for the undo of a deletion, whose list has only the restored keys, each with a revision instead of an action. */
+  /**
+   * The plan's name. `undefined` for the undo of a deletion, whose list has only the restored keys, each with
+   * a revision instead of an action.
+   */
   readonly name: string | undefined;
   readonly deletions?: PastKeys["deletions"];
 }
@@ -105,7 +108,10 @@ export function renderPlan(
   }
 }
 
-/** Shows what the undo would change in each live key, as `quorate changes` does. It is separate from the list of keys, because scripts parse that list. */
+/**
+ * Shows what the undo would change in each live key, as `quorate changes` does. It is separate from the list
+ * of keys, because scripts parse that list.
+ */
 export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
   return renderInChunks(steps, (step) => {
     const comparison = comparisonOf(step, view);
@@ -131,7 +137,10 @@ function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): strin
   return described === undefined ? past.text : described.text.trimEnd() || described.title;
 }
 
-/** Returns true if a value has Secret data that must be hidden. To save time, it is decoded only if its key or its bytes mention a Secret. */
+/**
+ * Returns true if a value has Secret data that must be hidden. To save time, it is decoded only if its key or
+ * its bytes mention a Secret.
+ */
 function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
   if (showSecrets === true) return false;
   const { keyText, value } = past;

@@ -1,7 +1,9 @@
 /**
  * The planner of every undo. It is pure: `read-plan.ts` reads from the cluster, and `undo-writes.ts` writes.
  *
- * `stepFor` has decided on each key by itself, while the past was streamed. This file checks the steps together: their leases and owners, the order of the writes, and the hazards that only the user can rule out.
+ * `stepFor` has decided on each key by itself, while the past was streamed. This file checks the steps
+ * together: their leases and owners, the order of the writes, and the hazards that only the user can rule
+ * out.
  */
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
@@ -28,11 +30,17 @@ export interface LiveObject {
 /** The state of the cluster, apart from the undo's own keys, that the planner needs. */
 export interface UndoContext extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
-  /** The uncertain steps whose keys still had their old values at the last revision that may be from before the given time. */
+  /**
+   * The uncertain steps whose keys still had their old values at the last revision that may be from before
+   * the given time.
+   */
   readonly proven: ReadonlySet<UndoStep>;
   /** The last values of the deleted CronJobs that may repeat a run, as far as the history has them. */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
-  /** The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
+  /**
+   * The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read
+   * them.
+   */
   readonly services: readonly LiveObject[] | undefined;
   /** The encryption keys that live objects use, as {@link encryptionKeyUsageId} names them. */
   readonly usedEncryptionKeys: ReadonlySet<string>;
@@ -88,12 +96,18 @@ export function unconfirmedHazards({ hazards }: UndoPlan, confirmed: readonly st
   return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
-/** Returns true for a key that the user requested but that isn't restored. Objects that controllers recreate and expired events don't count. */
+/**
+ * Returns true for a key that the user requested but that isn't restored. Objects that controllers recreate
+ * and expired events don't count.
+ */
 export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
-/** Returns an id for the pair of an object's resource and encryption key. The API server has a separate list of encryption keys for each resource. */
+/**
+ * Returns an id for the pair of an object's resource and encryption key. The API server has a separate list
+ * of encryption keys for each resource.
+ */
 export function encryptionKeyUsageId(object: KubernetesObject | undefined): string | undefined {
   return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
 }

@@ -15,7 +15,8 @@ import { differOnlyInStatus, withLiveStatus } from "./live-status";
  * - "rerun": Kubernetes would run it again;
  * - "anew": it was recreated, and is a different Kubernetes object now;
  * - "orphan": its owner isn't restored;
- * - "harmful": the old value would get a live object deleted, unbind a volume from its claim, or rewind a status.
+ * - "harmful": the old value would get a live object deleted, unbind a volume from its claim, or rewind a
+ *   status.
  */
 export type UndoAction =
   | "create"
@@ -45,7 +46,10 @@ export interface UndoStep {
   readonly isForced?: boolean;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
-  /** "optional": the key is restored even if its lease has expired. "ended": it has expired, so the key is written without a lease. */
+  /**
+   * "optional": the key is restored even if its lease has expired. "ended": it has expired, so the key is
+   * written without a lease.
+   */
   readonly leaseNeed?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written the key. */
   readonly writtenAt?: number;
@@ -72,10 +76,15 @@ export interface KeyVersions {
   readonly live: KeyValue | undefined;
   /** No key that has changed after this revision is written. */
   readonly plannedAt: number;
-  /** The live key as it was created (`first`), and as it was when the plan was made (`planned`). They matter only for Kubernetes objects, and may be compacted. */
+  /**
+   * The live key as it was created (`first`), and as it was when the plan was made (`planned`). They matter
+   * only for Kubernetes objects, and may be compacted.
+   */
   readonly first?: KeyValue | undefined;
   readonly planned?: KeyValue | undefined;
-  /** True if the key was deleted after the plan, also if it was missing at the plan and written in between. */
+  /**
+   * True if the key was deleted after the plan, also if it was missing at the plan and written in between.
+   */
   readonly wasDeletedLater?: boolean;
   /** The revisions up to this one may be from before the given time. */
   readonly uncertainUntil?: number | undefined;
@@ -86,7 +95,10 @@ const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "ro
 /** How many keys a message lists by name. */
 const LISTED_KEYS_MAX = 10;
 
-/** Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with `writtenAt` if an interrupted attempt at the same plan has written it. */
+/**
+ * Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with
+ * `writtenAt` if an interrupted attempt at the same plan has written it.
+ */
 export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
   const { past, live, plannedAt, planned, uncertainUntil } = versions;
   if (
@@ -106,7 +118,8 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // A restored object may have been changed by its controller since, so its last revision is not that of the undo.
+  // A restored object may have been changed by its controller since, so its last revision is not that of the
+  // undo.
   const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
     return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
@@ -136,7 +149,8 @@ function actionForMissing(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedLater === true) return "changed";
-  // When a deletion is undone, a lock key is restored: its holder still has its lease, and gets its position back.
+  // When a deletion is undone, a lock key is restored: its holder still has its lease, and gets its position
+  // back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
@@ -160,7 +174,8 @@ export function restoredVersion({
   isRecreated,
 }: UndoStep): KeyValue | undefined {
   if (object === undefined || isRecreated === true || WITHOUT_STATUS.includes(object.path)) return past;
-  // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the namespace for ever.
+  // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the
+  // namespace for ever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
   const value = withLiveStatus(past.value, live!.value);
   return value && withValue(past, value);
@@ -186,7 +201,8 @@ export function hasSameContent(live: KeyValue, past: KeyValue, object?: Kubernet
 }
 
 /**
- * Returns true if an object was deleted and created again since `past`. An earlier undo also recreates the key, but brings the same object back, and doesn't count.
+ * Returns true if an object was deleted and created again since `past`. An earlier undo also recreates the
+ * key, but brings the same object back, and doesn't count.
  *
  * @param first The first value of `live`; `undefined` if it is unknown.
  */
@@ -201,7 +217,9 @@ export function isRecreatedObject(
   return first === undefined || !equalBytes(first.value, past.value);
 }
 
-/** Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim. */
+/**
+ * Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim.
+ */
 function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
   return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.binding && live.binding !== past.binding);
 }
@@ -215,7 +233,10 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/** Returns true for the key of a contender in a lock or election, a worker's claim on a job, or a marker of `transact`. Once its owner has released it, or without its lease, such a key would only block others. */
+/**
+ * Returns true for the key of a contender in a lock or election, a worker's claim on a job, or a marker of
+ * `transact`. Once its owner has released it, or without its lease, such a key would only block others.
+ */
 function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
   const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);

@@ -32,7 +32,10 @@ jest.mock("@quorate/client", () => ({
   operation: { put: (key: Uint8Array, value: Uint8Array, { lease }: Put): Put => ({ key, value, lease }) },
 }));
 
-/** Keeps keys like a cluster in which the lease 7 has ended, for transactions that put what they have compared. */
+/**
+ * Keeps keys like a cluster in which the lease 7 has ended, for transactions that put what they have
+ * compared.
+ */
 function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer: losesResponse = false } = {}) {
   const stored = new Map<string, KeyValue>();
   const transactions: string[][] = [];

@@ -1,8 +1,9 @@
 /**
  * Writes the transactions of an undo, each key only if it hasn't changed since the plan.
  *
- * A cluster allows 128 conditions in a transaction, which is too few for an owner with all its dependants. So a larger one is nested: each key
- * gets a transaction of its own, with conditions on itself and on its owners. All of them run at one revision.
+ * A cluster allows 128 conditions in a transaction, which is too few for an owner with all its dependants. So
+ * a larger one is nested: each key gets a transaction of its own, with conditions on itself and on its
+ * owners. All of them run at one revision.
  */
 import { equalBytes, pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
@@ -48,7 +49,9 @@ export async function writeUndo(
 
 class UndoWriter {
   readonly done: UndoStep[] = [];
-  /** The objects that aren't restored after all, because somebody has deleted or replaced them since the plan. */
+  /**
+   * The objects that aren't restored after all, because somebody has deleted or replaced them since the plan.
+   */
   readonly #lost = new Set<UndoStep>();
   /** For each step whose live object has got a newer status since the plan, the updated step. */
   readonly #refreshed = new Map<UndoStep, UndoStep>();
@@ -137,7 +140,10 @@ class UndoWriter {
     return { revision, written: outcomes.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
   }
 
-  /** Reads the keys of a failed transaction again. Records the outcome for those that have changed, and returns the others for a retry. */
+  /**
+   * Reads the keys of a failed transaction again. Records the outcome for those that have changed, and
+   * returns the others for a retry.
+   */
   async #stillUnchanged(steps: readonly UndoStep[]): Promise<UndoStep[]> {
     const unchanged = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
@@ -165,7 +171,10 @@ class UndoWriter {
     return (this.#refreshed.get(step) ?? step).live?.modRevision ?? 0;
   }
 
-  /** Updates a step if only the live object's status has changed, and returns true if it did. The status of a failing workload changes all the time, and that must not block its undo. */
+  /**
+   * Updates a step if only the live object's status has changed, and returns true if it did. The status of a
+   * failing workload changes all the time, and that must not block its undo.
+   */
   #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
     if (
       step.object === undefined ||

@@ -1,4 +1,8 @@
-/** The flow of `quorate undelete`. The planner gets a source (the history, the backups or a snapshot) and a selection (the keys as of a moment, or those that are missing). The plan is then shown, confirmed, written and checked. */
+/**
+ * The flow of `quorate undelete`. The planner gets a source (the history, the backups or a snapshot) and a
+ * selection (the keys as of a moment, or those that are missing). The plan is then shown, confirmed, written
+ * and checked.
+ */
 import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -242,7 +246,8 @@ async function carryOutAndCheck(
   const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, retryHint, client))];
   printToStderr(`${keyCountText(done.filter(isWrite).length)} came back.`);
   await checkResult([...plan.resumed, ...done], client);
-  // If nothing was restored and nothing was unchanged, even the keys that controllers manage count as failures.
+  // If nothing was restored and nothing was unchanged, even the keys that controllers manage count as
+  // failures.
   const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isNotRestored);
   const failures = [
     ...[...Map.groupBy(missed, ({ action }) => action).values()].map(failureText),

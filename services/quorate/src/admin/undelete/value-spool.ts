@@ -1,8 +1,9 @@
 /**
  * Keeps the values that an undo will write, without holding them in memory.
  *
- * An undo checks and orders all its keys before the first write. Reading the values a second time for the writes would need no file.
- * But a compaction could then remove them halfway, and a backup would have to be restored twice.
+ * An undo checks and orders all its keys before the first write. Reading the values a second time for the
+ * writes would need no file. But a compaction could then remove them halfway, and a backup would have to be
+ * restored twice.
  */
 import { decodeUtf8 } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
@@ -24,7 +25,10 @@ export class ValueSpool implements Disposable {
     this.#file = new ScratchFile(directory);
   }
 
-  /** Stores a key-value, and returns an equal one. Each access to its `value` may read the file, which works until the spool is disposed. */
+  /**
+   * Stores a key-value, and returns an equal one. Each access to its `value` may read the file, which works
+   * until the spool is disposed.
+   */
   store(keyValue: KeyValue): KeyValue {
     const { value } = keyValue;
     this.#memoryLeft -= value.length;

@@ -1,17 +1,29 @@
 /**
- * Divides the writes of an undo into transactions, so that no Kubernetes controller sees a partial undo and acts on it.
+ * Divides the writes of an undo into transactions, so that no Kubernetes controller sees a partial undo and
+ * acts on it.
  *
- * Two things can go wrong. The garbage collector deletes an object that is restored before its owner. And a controller that is restored before its objects creates replacements, such as an empty volume claim. So an owner and its dependants form a family, which is written in one transaction. If the namespace is missing, its key comes last, because the API server refuses to create anything in it until then.
+ * Two things can go wrong. The garbage collector deletes an object that is restored before its owner. And a
+ * controller that is restored before its objects creates replacements, such as an empty volume claim. So an
+ * owner and its dependants form a family, which is written in one transaction. If the namespace is missing,
+ * its key comes last, because the API server refuses to create anything in it until then.
  *
- * One transaction is not enough for a chain of three, such as a custom resource, its StatefulSet and a claim. The garbage collector has a watch for each kind, and remembers the UIDs of deleted owners. If it sees the claim first, it looks up the StatefulSet, finds its owner among the deleted ones, and deletes it. So if the namespace is missing, each lower level of the chain follows after a pause. If the namespace exists, no order is safe.
+ * One transaction is not enough for a chain of three, such as a custom resource, its StatefulSet and a claim.
+ * The garbage collector has a watch for each kind, and remembers the UIDs of deleted owners. If it sees the
+ * claim first, it looks up the StatefulSet, finds its owner among the deleted ones, and deletes it. So if the
+ * namespace is missing, each lower level of the chain follows after a pause. If the namespace exists, no
+ * order is safe.
  *
- * An encrypted object hides its owners, and nothing here guesses them. Encrypted Secrets are safe in the last transaction, after all their possible owners. For other encrypted objects no safe order is known.
+ * An encrypted object hides its owners, and nothing here guesses them. Encrypted Secrets are safe in the last
+ * transaction, after all their possible owners. For other encrypted objects no safe order is known.
  */
 import { maxOf, pushAll } from "@quorate/base";
 import { missingNamespaces, ownerFinder } from "./ownership";
 import { isWrite, type UndoStep } from "./undo-step";
 
-/** The steps of one transaction. Owners come first, so it can be split anywhere if the cluster's limits are lower. */
+/**
+ * The steps of one transaction. Owners come first, so it can be split anywhere if the cluster's limits are
+ * lower.
+ */
 type Transaction = readonly UndoStep[];
 
 export interface WriteOrder {
@@ -28,7 +40,10 @@ interface TxnLimit {
   readonly bytes: number;
 }
 
-/** The shape of a nested transaction. Its levels share the 128 operations that a cluster allows by default: see `undo-writes.ts`. */
+/**
+ * The shape of a nested transaction. Its levels share the 128 operations that a cluster allows by default:
+ * see `undo-writes.ts`.
+ */
 export const NESTING = { parts: 56, keys: 64, conditions: 8 };
 /** The sizes of flat and of nested transactions, within the default limits of a cluster. */
 const FLAT_LIMIT: TxnLimit = { keys: 128, bytes: 1024 * 1024 };
@@ -107,16 +122,23 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   };
 }
 
-/** Returns the sort rank of a family. Objects that a controller may need come before it, especially the volume claims that it would replace. */
+/**
+ * Returns the sort rank of a family. Objects that a controller may need come before it, especially the volume
+ * claims that it would replace.
+ */
 function rankOf(members: readonly UndoStep[]): number {
   const paths = members.map(({ object }) => object!.path);
-  // These come first: a namespace that is being deleted must lose its `deletionTimestamp`, and Kubernetes deletes the token of a missing service account.
+  // These come first: a namespace that is being deleted must lose its `deletionTimestamp`, and Kubernetes
+  // deletes the token of a missing service account.
   if (paths.includes("namespaces") || paths.includes("serviceaccounts")) return 0;
   if (paths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
   return paths.includes("persistentvolumeclaims") ? 2 : 3;
 }
 
-/** Groups the objects that are linked by ownership. In a family each object follows its owners, and a volume claim follows them directly. */
+/**
+ * Groups the objects that are linked by ownership. In a family each object follows its owners, and a volume
+ * claim follows them directly.
+ */
 function familiesOf(objects: readonly UndoStep[], owners: ReadonlyMap<UndoStep, UndoStep[]>): UndoStep[][] {
   const parents = new Map(objects.map((step) => [step, step]));
   const findRoot = (step: UndoStep): UndoStep => {
@@ -140,7 +162,10 @@ function familiesOf(objects: readonly UndoStep[], owners: ReadonlyMap<UndoStep, 
   return [...Map.groupBy(sorted, findRoot).values()];
 }
 
-/** Packs groups of steps into transactions, in the given order. A group is split only if it doesn't fit into one transaction. */
+/**
+ * Packs groups of steps into transactions, in the given order. A group is split only if it doesn't fit into
+ * one transaction.
+ */
 function packTransactions(groups: readonly (readonly UndoStep[])[], limit: TxnLimit): UndoStep[][] {
   const transactions: UndoStep[][] = [];
   let bytes = Infinity;
@@ -163,7 +188,10 @@ function packTransactions(groups: readonly (readonly UndoStep[])[], limit: TxnLi
   return transactions;
 }
 
-/** Returns the bytes that a step needs in a request. A Kubernetes object may also have conditions on its owner and on its owner's owner. */
+/**
+ * Returns the bytes that a step needs in a request. A Kubernetes object may also have conditions on its owner
+ * and on its owner's owner.
+ */
 function sizeOf({ past, object }: UndoStep): number {
   return (
     past.key.length + past.value.length + (object === undefined ? 1 : 3) * (past.key.length + OVERHEAD_BYTES)

@@ -151,7 +151,10 @@ export function rangeText({ start, end }: KeyRange): string {
   return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/** Formats the keys of a permission. Control characters are escaped, except the zero byte that starts the range of all keys: etcdctl prints it raw, and no user chose it. */
+/**
+ * Formats the keys of a permission. Control characters are escaped, except the zero byte that starts the
+ * range of all keys: etcdctl prints it raw, and no user chose it.
+ */
 function permissionLine(range: KeyRange): string {
   const text = rangeText(range) + prefixSuffix(range);
   return text === "[\0, <open ended>" ? text : printable(text);

@@ -69,7 +69,8 @@ function addCommand(): Command {
     readonly noPassword?: boolean;
   }
   const noPassword = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
-  noPassword.negate = false; // it doesn't negate --password, which is the password of the user who runs the command
+  // It doesn't negate --password, which is the password of the user who runs the command.
+  noPassword.negate = false;
   return interactiveOption(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")
     .argument("<user>", "NAME or NAME:PASSWORD")

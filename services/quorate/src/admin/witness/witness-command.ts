@@ -8,7 +8,10 @@ import { parseOutputFormat, textLines } from "../../output/output-format";
 
 /** The timeout of a witness change. Testing the new store may take a minute. */
 const CHANGE_TIMEOUT_MS = 90_000;
-/** How long to wait for a change to take effect. All voters learn of it and read the new object within a few round trips. */
+/**
+ * How long to wait for a change to take effect. All voters learn of it and read the new object within a few
+ * round trips.
+ */
 const SETTLE_MS = 5000;
 const POLL_MS = 100;
 

@@ -29,7 +29,10 @@ const root = mkdtempSync(join(tmpdir(), "quorate-refounding-"));
 let directories = 0;
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-/** The data directory of a surviving member that does not run: three entries of term 4, nothing applied, and a matching anchor. */
+/**
+ * The data directory of a surviving member that does not run: three entries of term 4, nothing applied, and a
+ * matching anchor.
+ */
 class Survivor {
   readonly dataDir = join(root, `${(directories += 1)}`);
 

@@ -16,9 +16,9 @@ import { inspectState } from "../stored-identity";
 import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
 /**
- * Runs `--force-new-cluster` before the member's databases are opened. The cluster has lost its majority for good, and
- * this surviving member becomes the only one of a new cluster. It is done once. A later start with the same options
- * only logs a warning.
+ * Runs `--force-new-cluster` before the member's databases are opened. The cluster has lost its majority for
+ * good, and this surviving member becomes the only one of a new cluster. It is done once. A later start with
+ * the same options only logs a warning.
  *
  * @param self The attributes of this member.
  * @throws {StorageIdentityError} it is not possible or not allowed. Nothing was changed.

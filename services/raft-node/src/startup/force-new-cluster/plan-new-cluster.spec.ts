@@ -18,7 +18,10 @@ const identity: LogIdentity = {
 };
 const request: NewClusterRequest = { clusterId: 0xdn, clusterName: "north-2", member: survivor };
 
-/** The log of a surviving member: entries 1 to `last` of term 4. It knows that those up to `commit` are committed. */
+/**
+ * The log of a surviving member: entries 1 to `last` of term 4. It knows that those up to `commit` are
+ * committed.
+ */
 function survivorDisk(last: number, commit: number): MemoryLogDisk {
   const disk = new MemoryLogDisk();
   const configuration = { incoming: [1, 2, 3].map(idOf), outgoing: [], learners: [] };

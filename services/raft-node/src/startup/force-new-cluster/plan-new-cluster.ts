@@ -16,7 +16,10 @@ export interface NewClusterRequest {
   readonly updatesPeerUrls?: boolean | undefined;
   /** A new signing key for auth tokens, because the old members have the present one too. */
   readonly tokenKey?: string | undefined;
-  /** If true, the revision doesn't jump. By default it does, also for an only voter, whose directory may be an old copy. */
+  /**
+   * If true, the revision doesn't jump. By default it does, also for an only voter, whose directory may be an
+   * old copy.
+   */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -41,17 +44,17 @@ export type NewClusterPlan =
 /**
  * Plans the entry that `--force-new-cluster` writes to the log of a surviving member.
  *
- * All durable entries are kept and count as committed, even if this member did not know that they were committed. A
- * follower learns of a commit only with the next message, so the newest acknowledged writes may be in this tail (etcd
- * cuts it off: bootstrap.go). Writes that were never acknowledged may be there too, and take effect. Their clients were
- * told that the outcome is unknown.
+ * All durable entries are kept and count as committed, even if this member did not know that they were
+ * committed. A follower learns of a commit only with the next message, so the newest acknowledged writes may
+ * be in this tail (etcd cuts it off: bootstrap.go). Writes that were never acknowledged may be there too, and
+ * take effect. Their clients were told that the outcome is unknown.
  *
- * After them comes one configuration entry, in a term in which the member has not voted. It makes this member the only
- * one. So the change goes through the log like any other: it is applied at its index, hashed, and sent to members that
- * join later.
+ * After them comes one configuration entry, in a term in which the member has not voted. It makes this member
+ * the only one. So the change goes through the log like any other: it is applied at its index, hashed, and
+ * sent to members that join later.
  *
- * The new cluster has its own id, so messages and snapshots of the old cluster are rejected, even if its members come back and elect a
- * leader.
+ * The new cluster has its own id, so messages and snapshots of the old cluster are rejected, even if its
+ * members come back and elect a leader.
  */
 export function planNewCluster(
   { start, position }: SurvivorState,
@@ -110,7 +113,8 @@ export function planNewCluster(
 }
 
 /**
- * Plans what an in-place recovery writes to a log, by the same rules. The lost members have the signing key for auth tokens too, so it is replaced.
+ * Plans what an in-place recovery writes to a log, by the same rules. The lost members have the signing key
+ * for auth tokens too, so it is replaced.
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
@@ -157,8 +161,9 @@ function entryAfter(
 }
 
 /**
- * Writes the new cluster id and the end of the log to the anchor. Otherwise the member could not start, because log and
- * anchor would belong to two clusters. Does nothing if the anchor is missing or has the new id already.
+ * Writes the new cluster id and the end of the log to the anchor. Otherwise the member could not start,
+ * because log and anchor would belong to two clusters. Does nothing if the anchor is missing or has the new
+ * id already.
  *
  * @throws {StorageWriteError}
  */

@@ -24,7 +24,8 @@ export async function stageInitialBackup(
   const { id } = location;
   // The brokers' addresses may differ between initial members, but all must restore the same list.
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
-  // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
+  // Initial members with another backup or other directories get another cluster id, so their logs never mix
+  // with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
   const clusterId = givenIds?.clusterId ?? bootstrapClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${deriveLineageMark(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;

@@ -1,6 +1,7 @@
 /**
- * `--initial-backup` tends to stay in the flags. If all disks are lost months later, the old backup would be restored again, beside the
- * backups that the cluster has made since. So the named backup must be the newest state under the new cluster's own name.
+ * `--initial-backup` tends to stay in the flags. If all disks are lost months later, the old backup would be
+ * restored again, beside the backups that the cluster has made since. So the named backup must be the newest
+ * state under the new cluster's own name.
  */
 import {
   planFromTarget,
@@ -22,7 +23,8 @@ import { findLastBackup } from "./last-backup";
 import { openBackup, type BackupLocation } from "./open-backup";
 
 /**
- * Checks that `--initial-backup` is the newest state under the cluster's name. Call it before the initial members agree, because later the backups of the new cluster itself would count.
+ * Checks that `--initial-backup` is the newest state under the cluster's name. Call it before the initial
+ * members agree, because later the backups of the new cluster itself would count.
  *
  * @throws As `openBackup`.
  */

@@ -16,7 +16,10 @@ export interface LogAfterState {
   readonly seed: number;
 }
 
-/** Creates the log of a member whose state is in `directory` already. The log begins after the state's last entry, as after a snapshot. */
+/**
+ * Creates the log of a member whose state is in `directory` already. The log begins after the state's last
+ * entry, as after a snapshot.
+ */
 export async function createLogAfterState(
   directory: string,
   { identity, configuration, at, seed }: LogAfterState,

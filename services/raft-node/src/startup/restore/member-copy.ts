@@ -33,7 +33,9 @@ export interface CopyContents {
   readonly last: EntryId;
   /** The last entry that the member knew to be committed, and its revision. */
   readonly committed: AppliedPosition;
-  /** No entry from `fromIndex` on has an earlier revision. `undefined`: the log doesn't reach back that far. */
+  /**
+   * No entry from `fromIndex` on has an earlier revision. `undefined`: the log doesn't reach back that far.
+   */
   readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
@@ -57,7 +59,10 @@ interface CopyQuery {
 
 interface SinceFork {
   readonly lacksFork: boolean;
-  /** Set if clients have written after the fork, or if the log is too short to tell. The timeline has no time for a write without a revision. */
+  /**
+   * Set if clients have written after the fork, or if the log is too short to tell. The timeline has no time
+   * for a write without a revision.
+   */
   readonly writes: "with-revisions" | "without-revision" | undefined;
   /** No such write comes after this entry. */
   readonly lastWrite: LogEnd | undefined;
@@ -73,7 +78,8 @@ const DATABASE_NAME = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
 const IMMUTABLE_FILE = /\.(?:sst|blob)$/;
 
 /**
- * Reads a stopped member without changing it. Entries that it didn't know to be committed count too, as for `--force-new-cluster`.
+ * Reads a stopped member without changing it. Entries that it didn't know to be committed count too, as for
+ * `--force-new-cluster`.
  *
  * @param scratch A directory on the same disk. It is emptied now, and removed at the end.
  * @throws The data are corrupt, or of a newer build.
@@ -189,7 +195,10 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   return { lacksFork, writes: "with-revisions", lastWrite: lastWrite ?? compacted };
 }
 
-/** Estimates the first revision of the entries from `fromIndex` on, by counting back from the last revision. Not every request creates a revision, so the result may be too early, but never too late. */
+/**
+ * Estimates the first revision of the entries from `fromIndex` on, by counting back from the last revision.
+ * Not every request creates a revision, so the result may be too early, but never too late.
+ */
 function estimateFirstRevision(
   fromIndex: number,
   log: LogStorage,

@@ -27,7 +27,11 @@ interface FoundBackup extends RestorePlan {
   readonly manifests: readonly Manifest[];
 }
 
-/** Opens a backup with all backups before it. Their chunks can be read once. @throws {NoSuchBackupError} */
+/**
+ * Opens a backup with all backups before it. Their chunks can be read once.
+ *
+ * @throws {NoSuchBackupError}
+ */
 export async function openBackup(
   { id, from, keyFile }: BackupLocation,
   warn: (text: string) => void,
@@ -82,7 +86,8 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
     const last = [...chainLinksById(manifests).keys()].at(-1);
     if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
   }
-  // The id of a merged segment is known only by its second and its revision, which another cluster may have too.
+  // The id of a merged segment is known only by its second and its revision, which another cluster may have
+  // too.
   if (possibleMatches.length === 1) return possibleMatches[0]!;
   if (possibleMatches.length > 1)
     throw new NoSuchBackupError(

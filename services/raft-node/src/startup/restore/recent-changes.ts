@@ -6,7 +6,10 @@ import type { AppliedPosition } from "@quorate/state-machine";
 /** The most revisions that are hashed. It bounds the time for a store that is never compacted. */
 const REVISIONS_MAX = 100_000;
 
-/** Hashes the changes of each of the newest revisions. Only what clients see counts, because members store events in different ways. */
+/**
+ * Hashes the changes of each of the newest revisions. Only what clients see counts, because members store
+ * events in different ways.
+ */
 export function hashRecentChanges(
   view: ReadView,
   { revision, compactRevision }: AppliedPosition,

@@ -22,13 +22,21 @@ export interface RestoredCluster {
   readonly clusterId: bigint;
   /** All members. Each is restored from the same backup. */
   readonly members: readonly RestoredMember[];
-  /** The revision rises by this number, and everything before it counts as compacted. 0: it does not change. */
+  /**
+   * The revision rises by this number, and everything before it counts as compacted. 0: it does not change.
+   */
   readonly bumpRevision: number;
-  /** If set, the first leader raises the revision by the clock, and above this one. Members may differ in the number. */
+  /**
+   * If set, the first leader raises the revision by the clock, and above this one. Members may differ in the
+   * number.
+   */
   readonly jumpAbove?: number | undefined;
   /** Identifies the backup. Members of different backups must not form a cluster. */
   readonly source: string;
-  /** Cluster ids that the new cluster must not have. Members may keep their ids, because each message names its cluster. */
+  /**
+   * Cluster ids that the new cluster must not have. Members may keep their ids, because each message names
+   * its cluster.
+   */
   readonly formerIds: readonly bigint[];
 }
 
@@ -45,8 +53,8 @@ export interface RestoreMembersRequest extends Pick<
 }
 
 /**
- * Creates data directories for members of a new cluster from a backup. Members that are created on other hosts from the
- * same backup match: all logs and effect hashes begin at the same position.
+ * Creates data directories for members of a new cluster from a backup. Members that are created on other
+ * hosts from the same backup match: all logs and effect hashes begin at the same position.
  *
  * @throws {RestoreTargetError} The new cluster has the id of the old one.
  * @throws As `restoreState`. A half-filled directory is marked, and no member starts from it.
@@ -148,7 +156,10 @@ function computeSeed(
   return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, revisionBump])));
 }
 
-/** Refuses a cluster id that a former cluster had. A backup or a cluster without a nonce is distinguished from others by its id alone. */
+/**
+ * Refuses a cluster id that a former cluster had. A backup or a cluster without a nonce is distinguished from
+ * others by its id alone.
+ */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(

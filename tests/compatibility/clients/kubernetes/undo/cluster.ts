@@ -23,7 +23,10 @@ const SERVER_FLAGS = [
 /** Quick controllers shorten the test, and overtake an undo more easily. */
 const CONTROLLER_FLAGS = ["--kube-api-qps=1000", "--kube-api-burst=2000", "--pvclaimbinder-sync-period=2s"];
 
-/** One member, or an unmodified etcd, with a control plane of Kubernetes. Several seeds share it, each with a namespace of its own. */
+/**
+ * One member, or an unmodified etcd, with a control plane of Kubernetes. Several seeds share it, each with a
+ * namespace of its own.
+ */
 export class Cluster implements AsyncDisposable {
   readonly probes: ControllerProbes;
 
@@ -47,7 +50,8 @@ export class Cluster implements AsyncDisposable {
     const plane = owned.use(
       await ControlPlane.start({ endpoints: [[`http://${address}`]], flags, hasControllers: false }),
     );
-    // The garbage collector looks for new resources only twice a minute, so the definition comes before its start.
+    // The garbage collector looks for new resources only twice a minute, so the definition comes before its
+    // start.
     await plane.kubectl(0, ["create", "--filename", "-"], JSON.stringify(WIDGET_DEFINITION));
     await plane.kubectl(0, ["wait", "--for=condition=Established", "--timeout=50s", "crd", "--all"]);
     plane.startControllers(CONTROLLER_FLAGS);
@@ -55,7 +59,10 @@ export class Cluster implements AsyncDisposable {
     return new Cluster(owned.move(), plane, address, store === "etcd" ? directory.path : undefined);
   }
 
-  /** Returns the flags by which an undo will find a revision that has just been current. At etcd it saves a snapshot for that. */
+  /**
+   * Returns the flags by which an undo will find a revision that has just been current. At etcd it saves a
+   * snapshot for that.
+   */
   async flagsOfPast(revision: number): Promise<string[]> {
     const asOf = ["--as-of", `${revision}`];
     if (this.snapshots === undefined) return asOf;

@@ -21,7 +21,8 @@ const MISSING_OWNER = { apiVersion: "v1", kind: "ConfigMap", name: "missing", ui
 /**
  * Tells when the controllers have caught up, without a guess of how long they need.
  *
- * Watches and work queues keep their order. So a controller that has answered a probe has also taken up all earlier changes of that kind.
+ * Watches and work queues keep their order. So a controller that has answered a probe has also taken up all
+ * earlier changes of that kind.
  */
 export class ControllerProbes {
   /** Each round gives the workloads a new history limit. It starts at their default. */

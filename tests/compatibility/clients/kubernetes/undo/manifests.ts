@@ -85,7 +85,9 @@ export function service(name: string): Manifest {
   return { kind: "Service", metadata: { name }, spec: { selector: { app: name }, ports: [{ port: 80 }] } };
 }
 
-/** A new, retained volume for exactly this claim. No driver of that name exists, so nothing touches a disk. */
+/**
+ * A new, retained volume for exactly this claim. No driver of that name exists, so nothing touches a disk.
+ */
 export function volumeFor({ metadata: { name, uid } }: ApiObject, namespace: string): Manifest {
   const spec = {
     accessModes: CLAIM_SPEC.accessModes,

@@ -13,7 +13,9 @@ import {
 const NOT_FOUND = 404;
 const CONFLICT = 409;
 
-/** Calls the API server for the objects of one namespace. Each method throws if the server refuses the call. */
+/**
+ * Calls the API server for the objects of one namespace. Each method throws if the server refuses the call.
+ */
 export class NamespaceApi {
   constructor(
     private readonly plane: ControlPlane,
@@ -30,7 +32,10 @@ export class NamespaceApi {
     return this.#send("GET", this.#path(kind, name), undefined, NOT_FOUND);
   }
 
-  /** @param name May end with a subresource. @returns `undefined` if the object doesn't exist. */
+  /**
+   * @param name May end with a subresource.
+   * @returns `undefined` if the object doesn't exist.
+   */
   patch(kind: Kind, name: string, patch: object): Promise<ApiObject | undefined> {
     return this.#send("PATCH", this.#path(kind, name), patch, NOT_FOUND);
   }

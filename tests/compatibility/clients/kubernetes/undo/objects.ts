@@ -1,4 +1,6 @@
-/** The kinds of objects in the test's namespaces: where the API serves them, and where the store keeps them. */
+/**
+ * The kinds of objects in the test's namespaces: where the API serves them, and where the store keeps them.
+ */
 
 const RESOURCES = {
   Namespace: { apiVersion: "v1", plural: "namespaces" },

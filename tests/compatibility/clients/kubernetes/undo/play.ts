@@ -67,7 +67,10 @@ class Recovery {
     return new Map(written.filter(canExist).map((key) => [key, past.get(key)!]));
   }
 
-  /** Only a missing object that is encrypted may be written without its owner. Kubernetes deletes it again, and the command must fail. */
+  /**
+   * Only a missing object that is encrypted may be written without its owner. Kubernetes deletes it again,
+   * and the command must fail.
+   */
   #demandFailure(orphans: readonly string[], { exitCode }: ProcessResult): void {
     const { encryption } = this.scenario;
     const isHidden = (key: string): boolean =>

@@ -8,7 +8,10 @@ export interface StatefulSetPlan {
   readonly name: string;
   /** As in its manifest. */
   readonly replicas: number;
-  /** Replicas that are added after all other objects exist, so that their claims are much younger than the StatefulSet. */
+  /**
+   * Replicas that are added after all other objects exist, so that their claims are much younger than the
+   * StatefulSet.
+   */
   readonly lateReplicas: number;
   /** True for `whenDeleted: Delete`, which makes the StatefulSet the owner of its claims. */
   readonly ownsClaims: boolean;
@@ -16,7 +19,10 @@ export interface StatefulSetPlan {
   readonly recreated: "never" | "before" | "after";
   /** True if a custom resource owns it at the restore point, as with an operator. */
   readonly isOperated: boolean;
-  /** What happens to it if only a part of the namespace is deleted. Unless it is kept, its claims are deleted too. */
+  /**
+   * What happens to it if only a part of the namespace is deleted. Unless it is kept, its claims are deleted
+   * too.
+   */
   readonly fate: "kept" | "deleted" | "scaled to zero";
 }
 
@@ -32,7 +38,9 @@ export interface AdoptionPlan {
   readonly name: string;
   readonly dependant: "ConfigMap" | "Secret" | "Widget";
   readonly owner: "ConfigMap" | "Widget";
-  /** False if the dependant was made by hand. Then applying the manifests again creates only its owner anew. */
+  /**
+   * False if the dependant was made by hand. Then applying the manifests again creates only its owner anew.
+   */
   readonly isInManifests: boolean;
   readonly isDeleted: boolean;
 }
@@ -43,7 +51,10 @@ export interface Scenario {
   readonly statefulSets: readonly StatefulSetPlan[];
   readonly deployments: readonly DeploymentPlan[];
   readonly adoptions: readonly AdoptionPlan[];
-  /** Objects that no manifest has. They are created between the old and the young objects, and every accident deletes them. */
+  /**
+   * Objects that no manifest has. They are created between the old and the young objects, and every accident
+   * deletes them.
+   */
   readonly filler: { readonly count: number; readonly bytesEach: number };
   /** With "part", each plan above says what happens to its objects. */
   readonly deleted: "namespace" | "part";
@@ -91,7 +102,10 @@ export function drawScenario(seed: number): Scenario {
   };
 }
 
-/** A transaction of the undo has up to 1.4 MiB. Most seeds need three of them, and reach that by padding, which is cheaper than objects. */
+/**
+ * A transaction of the undo has up to 1.4 MiB. Most seeds need three of them, and reach that by padding,
+ * which is cheaper than objects.
+ */
 function drawFiller(prng: Prng): Scenario["filler"] {
   const size = randomInteger(prng, 1, 10);
   if (size === 1) return { count: 10, bytesEach: 100 };

@@ -1,4 +1,7 @@
-/** Waits until the controllers have nothing left to do in a namespace. Meanwhile it stands in for the kubelets and a provisioner of volumes. */
+/**
+ * Waits until the controllers have nothing left to do in a namespace. Meanwhile it stands in for the kubelets
+ * and a provisioner of volumes.
+ */
 import { eventually } from "../../../../harness/eventually";
 import { CONTROLLERS_WAIT, type ControllerProbes } from "./controller-probes";
 import { volumeFor } from "./manifests";
@@ -11,8 +14,10 @@ export type Snapshot = Awaited<ReturnType<NamespaceApi["read"]>>;
 const RUNNING = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
 
 /**
- * @param expected After one of these objects is destroyed, the controllers may never finish. Then it is enough that nothing changes.
- * @returns A state in which each object is as its controller wants it, and which a round of probes hasn't changed.
+ * @param expected After one of these objects is destroyed, the controllers may never finish. Then it is
+ *   enough that nothing changes.
+ * @returns A state in which each object is as its controller wants it, and which a round of probes hasn't
+ *   changed.
  */
 export function settle(
   api: NamespaceApi,
@@ -25,7 +30,10 @@ export function settle(
   });
 }
 
-/** Lets the controllers do what they can with half an undo. They can't finish, for example while the namespace is missing. */
+/**
+ * Lets the controllers do what they can with half an undo. They can't finish, for example while the namespace
+ * is missing.
+ */
 export async function letControllersAct(api: NamespaceApi, probes: ControllerProbes): Promise<void> {
   await untilUnchanged(api, probes, () => Promise.resolve([]));
 }

@@ -8,7 +8,10 @@ import type { ProcessResult } from "../../../../harness/child-process";
 import { nodeExecutable, serviceMain } from "../../../../harness/repository";
 
 const COMMAND_MAX_MS = 300_000;
-/** How an object begins as protobuf, as JSON, and encrypted. The reads before the first write send none of these. */
+/**
+ * How an object begins as protobuf, as JSON, and encrypted. The reads before the first write send none of
+ * these.
+ */
 const VALUE_STARTS = ["k8s\0", '{"apiVersion"', "k8s:enc:"];
 
 export interface Plan {
@@ -45,7 +48,10 @@ export function takeBack({ stderr }: ProcessResult): Promise<ProcessResult> {
 export class UndoCommand {
   readonly #args: readonly string[];
 
-  /** @param address The `host:port` of the store. @param flagsOfPast They choose the state to go back to. */
+  /**
+   * @param address The `host:port` of the store.
+   * @param flagsOfPast They choose the state to go back to.
+   */
   constructor(
     private readonly address: string,
     namespace: string,
@@ -88,7 +94,10 @@ export class UndoCommand {
     return quorate([...this.#args, "--endpoints", address, ...flags], signal);
   }
 
-  /** Kills the command when it has sent this share of the plan's bytes. A proxy counts them, so the point doesn't depend on timing. */
+  /**
+   * Kills the command when it has sent this share of the plan's bytes. A proxy counts them, so the point
+   * doesn't depend on timing.
+   */
   async interrupt(plan: Plan, share: number): Promise<ProcessResult> {
     const killer = new AbortController();
     let bytesLeft = share * plan.bytes;

@@ -7,7 +7,9 @@ export interface Loss {
   readonly problem: string;
 }
 
-/** The objects of `expected` that are not in `now` with their UID, and the claims that have lost their volume. */
+/**
+ * The objects of `expected` that are not in `now` with their UID, and the claims that have lost their volume.
+ */
 export function lossesOf(expected: Objects, now: Objects): Loss[] {
   return [...expected].flatMap(([key, object]) => {
     const problem = destructionOf(object, now.get(key)) ?? volumeProblemOf(object, now.get(key)!, now);
@@ -37,8 +39,9 @@ function volumeProblemOf(expected: ApiObject, found: ApiObject, now: Objects): s
 }
 
 /**
- * The keys that a plan must promise, so that an undo can't pass by doing nothing: the object is missing, and each of its owners is live or
- * can come back too. Events are left out, because they come back only while their lease lasts. So is what the manual leaves to controllers.
+ * The keys that a plan must promise, so that an undo can't pass by doing nothing: the object is missing, and
+ * each of its owners is live or can come back too. Events are left out, because they come back only while
+ * their lease lasts. So is what the manual leaves to controllers.
  */
 export function restorableKeys(past: Objects, live: Objects, encryption: Encryption): string[] {
   const canExist = existenceTest(past, live);
