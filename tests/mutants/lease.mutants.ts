@@ -24,8 +24,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "lease-not-refreshed-by-new-leader",
     breaks: "a new leader gives every lease its full time and an election timeout",
     file: "libs/lease/src/lessor.ts",
-    find: "ordered.map((record) => refreshed + rest(record) * 1000),",
-    replace: "ordered.map((record) => refreshed + rest(record) * 100),",
+    find: "ordered.map((record) => startTime + secondsLeft(record) * 1000),",
+    replace: "ordered.map((record) => startTime + secondsLeft(record) * 100),",
     suites: LEASE,
   },
   {
@@ -82,7 +82,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "renewal-before-checkpoint-is-taken-back",
     breaks: "a renewal is confirmed only when no checkpoint can shorten it any more",
     file: "services/raft-node/src/leases/lease-keeper.ts",
-    find: "if (lease.checkpointed) return this.#resetFirst(waiter, lease, now);",
+    find: "if (lease.checkpointed) return this.#clearCheckpointFirst(waiter, lease, now);",
     replace: "",
     suites: ["unit:raft-node/lease-keeper", "simulation"],
   },
@@ -90,9 +90,9 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "lease-keys-in-many-revisions",
     breaks: "the keys of a lease vanish at one revision",
     file: "libs/state-machine/src/lease-commands.ts",
-    find: "for (const names of leases.beginEnd(id)) session.deleteKeys(names);",
+    find: "for (const names of leases.detachAllKeys(id)) session.deleteKeys(names);",
     replace:
-      "for (const key of [...leases.beginEnd(id)].flat()) {\n    session.deleteKeys([key]);\n    session.end();\n  }",
+      "for (const key of [...leases.detachAllKeys(id)].flat()) {\n    session.deleteKeys([key]);\n    session.end();\n  }",
     suites: ["simulation", "unit:state-machine/lease-commands"],
   },
   {

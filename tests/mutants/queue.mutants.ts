@@ -36,7 +36,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "list-takes-any-cursor",
     breaks: "a cut cursor doesn't look like the end of a list",
     file: "libs/queue/src/page-cursor.ts",
-    find: "cursor === cursorOf(state, positionOf(cursor))",
+    find: "cursor === encodeCursor(state, cursorPosition(cursor))",
     replace: "true",
     suites: ["unit:client/queue/job-list"],
     unsimulated,

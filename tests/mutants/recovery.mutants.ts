@@ -9,10 +9,10 @@ const SEEDS = {
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: "unused-failover-wipes-production",
-    breaks: "a cluster that has served on keeps the writes that it took after the order",
+    breaks: "a cluster that has served on keeps the writes that it took after the recovery intent",
     file: "libs/lifecycle/src/observations/successors.ts",
-    find: "confirmedUntil: replaced.replacedAt",
-    replace: "confirmedUntil: Infinity",
+    find: "lossConfirmedUntil: replaced.replacedAt",
+    replace: "lossConfirmedUntil: Infinity",
     ...SEEDS,
   },
   {
@@ -43,7 +43,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: "follower-waits-for-a-lost-source",
     breaks: "a member that has followed a lost recovery joins the next one",
     file: "libs/lifecycle/src/start/with-data.ts",
-    find: "facts.elapsedMs >= SOURCE_WAIT_MS",
+    find: "input.elapsedMs >= SOURCE_WAIT_MS",
     replace: "false",
     ...SEEDS,
   },
@@ -57,10 +57,10 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "failover-ignores-a-reachable-voter",
-    breaks: "a failover keeps the newer entries of every member that answers",
+    breaks: "a failover keeps the newer entries of every member that responds",
     file: "services/raft-node/src/sites/failover-rules.ts",
-    find: "const takesOthers = life === undefined;",
-    replace: "const takesOthers = false;",
+    find: "const mayUseOtherSites = aliveReason === undefined;",
+    replace: "const mayUseOtherSites = false;",
     ...SEEDS,
   },
   {
