@@ -32,7 +32,7 @@ const alwaysCounts = (path) =>
   !(isOfSuite(path) && path.endsWith(".ts") && !path.startsWith("tests/harness/"));
 
 /**
- * Turns a name like `tests/dist/e2e/main.js`, `${page}.md` or `tasks/*.md` into a test for the end of a path.
+ * Turns a name like `tests/dist/a/main.js`, `${page}.md` or `tasks/*.md` into a test for the end of a path.
  */
 function patternOf(name) {
   const end = name.replace(/^.*(dist|\.)\//, "");

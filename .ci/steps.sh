@@ -1,8 +1,8 @@
 # How `.ci/run` runs its steps, remembers their results, and cleans up.
 #
-# All checks together take long, and something may interrupt them. So each step has a folder in a record, which lies in `.git` and is
-# named for the content of the files that the step depends on. The folder gets the file `passed` when the step has passed. The step finds
-# the folder in QUORATE_STEP, and notes there which of its parts have passed, its `failures`, and its `findings`, which fail nothing.
+# All checks together take long, and something may interrupt them. So each step has a directory in a record, which lies in `.git` and is
+# named for the content of the files that the step depends on. The directory gets the file `passed` when the step has passed. The step finds
+# the directory in QUORATE_STEP, and notes there which of its parts have passed, its `failures`, and its `findings`, which fail nothing.
 # `--all` leaves out what has passed. The gate alone always runs whole.
 
 # Reads the arguments into `stage` and `parts`. PARTS has the names of all parts.
@@ -43,7 +43,7 @@ begin_run() {
   tree="$(tree_of_files)"
   echo "$tree" >"$records/began"
   steps_use
-  # The folders of this call's steps.
+  # The directories of this call's steps.
   steps=()
   is_complete=no
   trap finish EXIT
@@ -99,30 +99,30 @@ steps_not_passed() {
 }
 
 run_step() {
-  local folder="$record/$1" began=$SECONDS status=0
-  steps+=("$folder")
-  [[ $stage != gate ]] || rm -f "$folder/passed" "$folder/specs"
-  if [[ -f $folder/passed ]]; then
+  local directory="$record/$1" began=$SECONDS status=0
+  steps+=("$directory")
+  [[ $stage != gate ]] || rm -f "$directory/passed" "$directory/specs"
+  if [[ -f $directory/passed ]]; then
     printf '\n== %s: has passed on these files\n' "$1"
     return
   fi
-  echo "$folder" >>"$records/ran"
-  mkdir -p "$folder"
+  echo "$directory" >>"$records/ran"
+  mkdir -p "$directory"
   # A test that fails once and passes then is flaky. So the end of the run names the failures of earlier calls, too.
-  if [[ -f $folder/failures ]]; then
-    cat "$folder/failures" >>"$folder/earlier-failures"
-    rm "$folder/failures"
+  if [[ -f $directory/failures ]]; then
+    cat "$directory/failures" >>"$directory/earlier-failures"
+    rm "$directory/failures"
   fi
   printf '\n== %s (after %d s)\n' "$1" "$began"
-  QUORATE_STEP="$folder" "${@:2}" || status=$?
+  QUORATE_STEP="$directory" "${@:2}" || status=$?
   # The step has not failed if the run was killed, or if Ctrl-C or a closed pipe has ended the step.
   if [[ ! -d /proc/$$ ]] || ((status == 130 || status == 141)); then exit 1; fi
   if ((status == 0)); then
-    echo $((SECONDS - began)) >"$folder/passed"
-    printf '%6d  %s\n' "$(<"$folder/passed")" "$1" >>"$scratch/times"
+    echo $((SECONDS - began)) >"$directory/passed"
+    printf '%6d  %s\n' "$(<"$directory/passed")" "$1" >>"$scratch/times"
   else
-    echo "The step \"$1\" failed with exit code $status." >>"$folder/failures"
-    cat "$folder/failures" >>"$scratch/failures"
+    echo "The step \"$1\" failed with exit code $status." >>"$directory/failures"
+    cat "$directory/failures" >>"$scratch/failures"
     return 1
   fi
 }

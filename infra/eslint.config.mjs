@@ -53,15 +53,15 @@ const onlyImports = (allowed, own) => [
 const boundaries = all
   .filter(({ layer }) => layer !== "tests")
   .flatMap((project) => {
-    const { name, folder, uses, testsUse } = project;
+    const { name, directory, uses, testsUse } = project;
     return [
       {
-        files: [`${folder}/src/**/*.{ts,tsx}`],
+        files: [`${directory}/src/**/*.{ts,tsx}`],
         ignores: testFiles,
         rules: { "no-restricted-imports": onlyImports(sourceMayImport(project), name) },
       },
       {
-        files: testFiles.map((pattern) => `${folder}/${pattern}`),
+        files: testFiles.map((pattern) => `${directory}/${pattern}`),
         rules: { "no-restricted-imports": onlyImports([...uses, ...testsUse], name) },
       },
     ];
@@ -106,7 +106,9 @@ const failsWhenLarge = [
       "About 120,000 items overflow the stack: use a loop, or pushAll, maxOf or minOf of @quorate/base.",
   });
 
-const coreFiles = all.filter(({ layer }) => layer === "core").map(({ folder }) => `${folder}/src/**/*.ts`);
+const coreFiles = all
+  .filter(({ layer }) => layer === "core")
+  .map(({ directory }) => `${directory}/src/**/*.ts`);
 
 export default tseslint.config(
   {

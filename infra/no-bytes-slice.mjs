@@ -12,7 +12,8 @@ export const noBytesSlice = {
     type: "problem",
     schema: [],
     messages: {
-      slice: "A Buffer's slice is no copy: use subarray for a view, and copyOf of @quorate/base for a copy.",
+      slice:
+        "A Buffer's slice is no copy: use subarray for a view, and copyBytes of @quorate/base for a copy.",
     },
   },
   create(context) {

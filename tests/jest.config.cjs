@@ -5,7 +5,7 @@
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { join, resolve } = require("node:path");
-const { passedSpecs, stepFolder } = require("./step-record.cjs");
+const { passedSpecs, stepDirectory } = require("./step-record.cjs");
 const { runs } = require("./tiers.cjs");
 
 const root = resolve(__dirname, "..");
@@ -77,7 +77,7 @@ function wholeRunHooks(directory) {
 }
 
 // In a step of `.ci/run`, a skipped test is a failure, and each spec's result is recorded.
-const reporters = stepFolder && [
+const reporters = stepDirectory && [
   "default",
   ...["skips", "record"].map((name) => join(__dirname, `${name}-reporter.cjs`)),
 ];

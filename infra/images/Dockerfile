@@ -25,7 +25,7 @@ HEALTHCHECK --interval=5s --timeout=10s --start-period=60s --retries=3 CMD ["quo
 ENTRYPOINT []
 CMD ["quorate", "member"]
 
-# From the folder that build-images.mjs prepares.
+# From the directory that build-images.mjs prepares.
 FROM runtime AS bundled
 COPY programs/ /
 COPY --chown=10001:10001 owned/ /

@@ -18,31 +18,31 @@ export const USER_ID = 10001;
 const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
 
 /**
- * @param folder The root of the image.
+ * @param directory The root of the image.
  * @param programs Paths here, by the paths in the image.
  * @param libraries Shared libraries that come into the image later. Their dependencies are copied now.
  * @param system For programs of another architecture: the directory with the unpacked packages that have
  *   their libraries.
  */
-export function layOutBase(folder, programs, libraries = [], system = undefined) {
+export function layOutBase(directory, programs, libraries = [], system = undefined) {
   const sources = Object.values(programs);
-  for (const [path, source] of Object.entries(programs)) place(folder, path, source);
+  for (const [path, source] of Object.entries(programs)) place(directory, path, source);
   const users = [...sources, ...libraries];
-  if (system !== undefined) placeForeignLibraries(folder, users, system);
+  if (system !== undefined) placeForeignLibraries(directory, users, system);
   const needed = system === undefined ? [...new Set(users.flatMap(sharedLibraries))] : [];
   for (const path of [...needed, ...copyrightFiles([...sources, ...needed, CERTIFICATES])])
-    place(folder, path, path);
-  if (existsSync(CERTIFICATES)) place(folder, CERTIFICATES, CERTIFICATES);
+    place(directory, path, path);
+  if (existsSync(CERTIFICATES)) place(directory, CERTIFICATES, CERTIFICATES);
   write(
-    folder,
+    directory,
     "etc/passwd",
     `root:x:0:0:root:/root:/sbin/nologin\nquorate:x:${USER_ID}:${USER_ID}:quorate:/data:/sbin/nologin\n`,
   );
-  write(folder, "etc/group", `root:x:0:\nquorate:x:${USER_ID}:\n`);
+  write(directory, "etc/group", `root:x:0:\nquorate:x:${USER_ID}:\n`);
   // The C library needs it to ask a name server.
-  write(folder, "etc/nsswitch.conf", "hosts: files dns\n");
-  mkdirSync(join(folder, "tmp"));
-  chmodSync(join(folder, "tmp"), 0o1777);
+  write(directory, "etc/nsswitch.conf", "hosts: files dns\n");
+  mkdirSync(join(directory, "tmp"));
+  chmodSync(join(directory, "tmp"), 0o1777);
 }
 
 /** The licences of the files that belong to packages of Debian or Ubuntu; none on other systems. */
@@ -72,7 +72,7 @@ function sharedLibraries(path) {
  * `ldd` would have to run the programs, so this reads their headers. It also places the licences of the
  * packages.
  */
-function placeForeignLibraries(folder, users, system) {
+function placeForeignLibraries(directory, users, system) {
   const inImage = (path) => path.slice(path.indexOf("/"));
   const files = new Set(users);
   for (const file of files) {
@@ -84,22 +84,22 @@ function placeForeignLibraries(folder, users, system) {
       const [path] = globSync(`*/{,usr/}lib/*/${basename(name)}`, { cwd: system });
       if (path === undefined)
         throw new Error(`${file} needs ${name}, which none of the fetched packages has.`);
-      place(folder, name.startsWith("/") ? name : inImage(path), join(system, path));
+      place(directory, name.startsWith("/") ? name : inImage(path), join(system, path));
       files.add(join(system, path));
     }
   }
   for (const path of globSync("*/usr/share/doc/*/copyright", { cwd: system }))
-    place(folder, inImage(path), join(system, path));
+    place(directory, inImage(path), join(system, path));
 }
 
-function place(folder, path, source) {
-  const target = join(folder, path);
+function place(directory, path, source) {
+  const target = join(directory, path);
   mkdirSync(dirname(target), { recursive: true });
   copyFileSync(source, target);
 }
 
-function write(folder, path, text) {
-  const target = join(folder, path);
+function write(directory, path, text) {
+  const target = join(directory, path);
   mkdirSync(dirname(target), { recursive: true });
   writeFileSync(target, text);
 }

@@ -35,18 +35,18 @@ const [BASE, BROKER] = ["base", "nats"].map(
 
 // All files of an image are readable by everybody, whatever the umask here.
 process.umask(0o022);
-const folder = mkdtempSync(join(tmpdir(), "quorate-images-"));
+const directory = mkdtempSync(join(tmpdir(), "quorate-images-"));
 try {
   docker(["version", "--format", "{{.Server.Version}}"]);
-  if (options.base === undefined) await makeBase(join(folder, "base"));
-  if (options.broker === undefined) await makeBroker(join(folder, "broker"));
-  await buildImage(join(folder, "context"));
+  if (options.base === undefined) await makeBase(join(directory, "base"));
+  if (options.broker === undefined) await makeBroker(join(directory, "broker"));
+  await buildImage(join(directory, "context"));
   buildEtcdImage();
 } catch (error) {
   console.error(error.message);
   process.exitCode = 1;
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }
 
 /** Node, and a shell, which ends a member's broker together with the member. */

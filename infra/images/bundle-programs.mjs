@@ -13,7 +13,7 @@ import { bundleProgram, PARTS, PROGRAMS, TELEMETRY, THREADS } from "../scripts/b
 import { root } from "../scripts/projects.mjs";
 
 /** Their directory in the image. */
-const PROGRAMS_FOLDER = "opt/quorate";
+const PROGRAMS_DIRECTORY = "opt/quorate";
 const COMMANDS = [...PROGRAMS, "quorate-health"];
 
 /**
@@ -33,10 +33,10 @@ const koffiBinding = ({ arch, koffi }) => ({
  * Writes two trees for the root of the image: `programs`, and `owned` with the directories for volumes, which
  * belong to the user.
  *
- * @param folder Empty or missing.
+ * @param directory Empty or missing.
  */
-export async function bundlePrograms(folder, libraries) {
-  const programs = join(folder, "programs", PROGRAMS_FOLDER);
+export async function bundlePrograms(directory, libraries) {
+  const programs = join(directory, "programs", PROGRAMS_DIRECTORY);
   const entryPoints = Object.fromEntries([
     ...PROGRAMS.map((name) => [name, `services/${name}/src/main.ts`]),
     ["quorate-health", "infra/images/health.mjs"],
@@ -53,18 +53,18 @@ export async function bundlePrograms(folder, libraries) {
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
   const native = nativeLicences(libraries.arch, { prebuilt: isPrebuilt(libraries.engine) });
   writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + native);
-  const commands = join(folder, "programs/usr/local/bin");
+  const commands = join(directory, "programs/usr/local/bin");
   mkdirSync(commands, { recursive: true });
   for (const name of COMMANDS) {
     chmodSync(join(programs, `${name}.js`), 0o755);
-    symlinkSync(`/${PROGRAMS_FOLDER}/${name}.js`, join(commands, name));
+    symlinkSync(`/${PROGRAMS_DIRECTORY}/${name}.js`, join(commands, name));
   }
   // By these names, `quorate` stands in for etcd's programs.
   for (const name of ["etcd", "etcdctl", "etcdutl"])
-    symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, name));
+    symlinkSync(`/${PROGRAMS_DIRECTORY}/quorate.js`, join(commands, name));
   // Docker gives a new volume the owner of the directory that it is mounted on.
   for (const name of ["data", "witness"])
-    mkdirSync(join(folder, "owned", name), { recursive: true, mode: 0o700 });
+    mkdirSync(join(directory, "owned", name), { recursive: true, mode: 0o700 });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
@@ -72,10 +72,10 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     options: { portable: { type: "boolean" } },
     allowPositionals: true,
   });
-  const [folder] = positionals;
-  if (folder === undefined) {
-    console.error("Say where to: node infra/images/bundle-programs.mjs FOLDER");
+  const [directory] = positionals;
+  if (directory === undefined) {
+    console.error("Say where to: node infra/images/bundle-programs.mjs DIRECTORY");
     process.exit(2);
   }
-  await bundlePrograms(resolve(folder), ownLibraries(values));
+  await bundlePrograms(resolve(directory), ownLibraries(values));
 }

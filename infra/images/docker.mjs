@@ -16,13 +16,13 @@ const CONTENT_LABEL = "quorate.content";
  * @param changes Instructions of a Dockerfile, such as `CMD ["node"]`.
  * @returns False if the image existed already.
  */
-export async function importImage(tag, folder, changes, architecture = ARCHITECTURES[process.arch]) {
+export async function importImage(tag, directory, changes, architecture = ARCHITECTURES[process.arch]) {
   const temporary = mkdtempSync(join(tmpdir(), "quorate-image-"));
   try {
     const archive = join(temporary, "root.tar");
     // The same files make the same archive.
     const reproducible = ["--sort=name", "--mtime=@0", "--numeric-owner", "--owner=0", "--group=0"];
-    run("tar", [...reproducible, "-C", folder, "-cf", archive, "."]);
+    run("tar", [...reproducible, "-C", directory, "-cf", archive, "."]);
     const hash = createHash("sha256");
     await pipeline(createReadStream(archive), hash, { end: false });
     const layer = `sha256:${hash.digest("hex")}`;

@@ -14,6 +14,6 @@ ask().then(
 );
 
 async function ask() {
-  const answer = await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
-  return { isReady: answer.ok, text: await answer.text() };
+  const response = await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
+  return { isReady: response.ok, text: await response.text() };
 }

@@ -10,8 +10,8 @@ export function findLocalProgram(name) {
     throw new Error("An image runs Linux programs, which are not here: give --base and --broker.");
   const own = join(root, "node_modules/.bin", name);
   if (name === "node") return realpathSync(existsSync(own) ? own : process.execPath);
-  const folders = [...(process.env.PATH ?? "").split(":"), "/bin"];
-  const found = folders.map((folder) => join(folder, name)).find(isExecutable);
+  const directories = [...(process.env.PATH ?? "").split(":"), "/bin"];
+  const found = directories.map((directory) => join(directory, name)).find(isExecutable);
   if (found === undefined) throw new Error(`${name} is not installed here.`);
   return realpathSync(found);
 }

@@ -36,7 +36,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
         capabilities:
-          # Hardened nodes give the data folder to etcd:etcd, with the mode 700.
+          # Hardened nodes give the data directory to etcd:etcd, with the mode 700.
           add: [DAC_OVERRIDE]
           drop: [ALL]
       volumeMounts:

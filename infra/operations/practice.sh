@@ -3,7 +3,7 @@
 #
 #   . infra/operations/practice.sh
 #
-# Then paste the commands of a page. The machines m1 to m9 are folders in $PRACTICE, and their addresses 10.0.0.1 to 10.0.0.9 are
+# Then paste the commands of a page. The machines m1 to m9 are directories in $PRACTICE, and their addresses 10.0.0.1 to 10.0.0.9 are
 # ports of 127.0.0.1: with PRACTICE_PORTS=7, 10.0.0.2:2379 is 127.0.0.1:7279. The functions below stand in for ssh, systemctl (with
 # the units of infra/systemd), journalctl, etcdctl and curl, and translate paths and addresses. In addition:
 #
@@ -38,7 +38,7 @@ systemctl() { # start|stop|restart UNIT..., or kill --signal=NAME UNIT
     if [ "$verb" != stop ]; then start_unit "$unit"; fi
   done
 }
-install() { mkdir -p "${!#}"; } # -d and options, then the folder
+install() { mkdir -p "${!#}"; } # -d and options, then the directory
 runuser() { # -u USER -- COMMAND...
   shift 3
   "$@"

@@ -45,9 +45,9 @@ const NEEDLESS = {
  * @returns The directory.
  */
 export async function layOutProgram(work, packed, { arch, node, natsServer, engine }) {
-  const folder = join(work, `quorate-${VERSION}-linux-${arch}`);
-  const bin = join(folder, "bin");
-  const lib = join(folder, "lib");
+  const directory = join(work, `quorate-${VERSION}-linux-${arch}`);
+  const bin = join(directory, "bin");
+  const lib = join(directory, "lib");
   for (const path of [bin, lib]) mkdirSync(path, { recursive: true });
   // Without a file of its own, npm would install into the next project above.
   writeFileSync(join(lib, "package.json"), JSON.stringify({ name: "installed", version: VERSION }));
@@ -59,23 +59,23 @@ export async function layOutProgram(work, packed, { arch, node, natsServer, engi
   for (const [name, paths] of Object.entries(NEEDLESS))
     for (const path of paths) rmSync(join(modules, name, path), { recursive: true, force: true });
   const licences = licencesOf(lib, arch);
-  writeFileSync(join(folder, LICENCES_FILE), licences);
-  writeFileSync(join(folder, SBOM_FILE), await sbomOf(lib, licences));
+  writeFileSync(join(directory, LICENCES_FILE), licences);
+  writeFileSync(join(directory, SBOM_FILE), await sbomOf(lib, licences));
   const versions = Object.entries({ quorate: VERSION, ...SHIPPED });
-  writeFileSync(join(folder, "VERSIONS"), versions.map((pair) => `${pair.join(" ")}\n`).join(""));
+  writeFileSync(join(directory, "VERSIONS"), versions.map((pair) => `${pair.join(" ")}\n`).join(""));
   for (const name of ["package.json", "package-lock.json"]) rmSync(join(lib, name));
 
   writeFileSync(join(bin, "quorate"), COMMAND);
   copyFileSync(natsServer, join(bin, "nats-server"));
   for (const name of readdirSync(bin)) chmodSync(join(bin, name), 0o755);
-  copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
-  copyFileSync(join(root, "README.md"), join(folder, "README.md"));
-  cpSync(join(root, "infra/systemd"), join(folder, "systemd"), { recursive: true });
+  copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
+  copyFileSync(join(root, "README.md"), join(directory, "README.md"));
+  cpSync(join(root, "infra/systemd"), join(directory, "systemd"), { recursive: true });
   await Promise.all([
-    completions(join(folder, "share/completions"), join(root, "services/quorate/bin/quorate")),
-    manualPages(join(folder, "share/man/man1")),
+    completions(join(directory, "share/completions"), join(root, "services/quorate/bin/quorate")),
+    manualPages(join(directory, "share/man/man1")),
   ]);
-  return folder;
+  return directory;
 }
 
 /**
@@ -92,14 +92,22 @@ function licencesOf(lib, arch) {
   ].join("");
 }
 
-export async function archive(target, folder) {
-  const path = join(target, `${basename(folder)}.tar.gz`);
-  await run("tar", ["--owner=0", "--group=0", "-czf", path, "-C", join(folder, ".."), basename(folder)]);
+export async function archive(target, directory) {
+  const path = join(target, `${basename(directory)}.tar.gz`);
+  await run("tar", [
+    "--owner=0",
+    "--group=0",
+    "-czf",
+    path,
+    "-C",
+    join(directory, ".."),
+    basename(directory),
+  ]);
   tell(path);
 }
 
-async function completions(folder, quorate) {
-  mkdirSync(folder, { recursive: true });
+async function completions(directory, quorate) {
+  mkdirSync(directory, { recursive: true });
   for (const shell of ["bash", "zsh", "fish"])
-    writeFileSync(join(folder, `quorate.${shell}`), await run(quorate, ["completion", shell]));
+    writeFileSync(join(directory, `quorate.${shell}`), await run(quorate, ["completion", shell]));
 }

@@ -1,5 +1,5 @@
 // Builds what a release consists of, in the directory `dist`:
-//   npm run release [-- --only packages,archive,debian,image] [--arch x64,arm64] [--folder Directory]
+//   npm run release [-- --only packages,archive,debian,image] [--arch x64,arm64] [--folder DIRECTORY]
 // Without --only and --arch, it leaves out the parts and architectures that this machine can't make.
 import { spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
@@ -56,11 +56,11 @@ if (parts.some((part) => part !== "packages")) {
 
 // Everybody can read the files of a release, whatever the umask here.
 process.umask(0o022);
-const folder = resolve(options.folder);
-mkdirSync(folder, { recursive: true });
+const directory = resolve(options.folder);
+mkdirSync(directory, { recursive: true });
 const work = mkdtempSync(join(tmpdir(), "quorate-release-"));
 try {
-  const program = parts.join() === "image" ? undefined : await pack(folder, work);
+  const program = parts.join() === "image" ? undefined : await pack(directory, work);
   for (const arch of parts.some((part) => part !== "packages") ? architectures : []) {
     await makeFiles(program, arch).catch((error) => {
       console.error(`Cannot make all files for ${arch}. ${error.message}`);
@@ -75,10 +75,10 @@ writeChecksums();
 
 /** For `sha256sum --check`. It also lists the parts of this version that an earlier call has made. */
 function writeChecksums() {
-  const lines = readdirSync(folder, { withFileTypes: true })
+  const lines = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isFile() && entry.name.startsWith("quorate") && entry.name.includes(VERSION))
-    .map(({ name }) => `${hash("sha256", readFileSync(join(folder, name)))}  ${name}\n`);
-  writeFileSync(join(folder, "SHA256SUMS"), lines.join(""));
+    .map(({ name }) => `${hash("sha256", readFileSync(join(directory, name)))}  ${name}\n`);
+  writeFileSync(join(directory, "SHA256SUMS"), lines.join(""));
 }
 
 /** Returns why this machine can't make a part, or `undefined` if it can. */
@@ -121,7 +121,7 @@ function compileOwnEngine() {
 async function makeFiles(program, arch) {
   if (arch === process.arch && !compileOwnEngine()) return;
   const platform = await releasePlatform(arch, join(work, arch));
-  const jobs = [makePackages(program, platform), parts.includes("image") && image(folder, platform)];
+  const jobs = [makePackages(program, platform), parts.includes("image") && image(directory, platform)];
   await Promise.allSettled(jobs); // the next architecture must not begin while one of them still runs
   await Promise.all(jobs);
 }
@@ -132,11 +132,11 @@ async function makePackages(program, platform) {
   const laidOut = await layOutProgram(join(work, "program"), program, platform);
   copyFileSync(
     join(laidOut, SBOM_FILE),
-    join(folder, nameFor(platform, `quorate-${VERSION}-sbom`, ".cdx.json")),
+    join(directory, nameFor(platform, `quorate-${VERSION}-sbom`, ".cdx.json")),
   );
   await Promise.all([
-    parts.includes("archive") && archive(folder, laidOut),
+    parts.includes("archive") && archive(directory, laidOut),
     parts.includes("debian") &&
-      debianPackage(folder, laidOut, join(work, `debian-${platform.arch}`), platform),
+      debianPackage(directory, laidOut, join(work, `debian-${platform.arch}`), platform),
   ]);
 }

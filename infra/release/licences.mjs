@@ -25,8 +25,8 @@ export function packagesIn({ outputs }) {
  *
  * @throws {Error} One names no licence.
  */
-export function packageLicences(folders) {
-  return [...new Set([...new Set(folders)].map(packageSection))].sort().join("");
+export function packageLicences(directories) {
+  return [...new Set([...new Set(directories)].map(packageSection))].sort().join("");
 }
 
 /**
@@ -55,15 +55,15 @@ export function nativeLicences(arch, { prebuilt = false } = {}) {
   ].join("");
 }
 
-function packageSection(folder) {
-  const { name, version, license, author } = JSON.parse(read(folder, "package.json"));
-  const texts = licenceTexts(folder);
+function packageSection(directory) {
+  const { name, version, license, author } = JSON.parse(read(directory, "package.json"));
+  const texts = licenceTexts(directory);
   if (texts.length === 0 && license === undefined) throw new Error(`${name} ${version} names no licence.`);
   const title = `${name} ${version}${license === undefined ? "" : ` (${license})`}`;
   if (texts.length > 0) return section(title, texts);
   // Some packages have their licence only in the README, or only its name.
-  const readme = readdirSync(resolve(root, folder)).find((file) => /^readme/i.test(file));
-  const quoted = readme && /^#* *licen[cs]e\b.*/ims.exec(read(folder, readme))?.[0];
+  const readme = readdirSync(resolve(root, directory)).find((file) => /^readme/i.test(file));
+  const quoted = readme && /^#* *licen[cs]e\b.*/ims.exec(read(directory, readme))?.[0];
   const owner = author === undefined ? [] : [`By ${author.name ?? author}.`];
   const text = license === "Apache-2.0" ? read("LICENSE") : quoted;
   return section(title, [
@@ -73,10 +73,10 @@ function packageSection(folder) {
   ]);
 }
 
-function licenceTexts(folder) {
-  return readdirSync(resolve(root, folder), { withFileTypes: true })
+function licenceTexts(directory) {
+  return readdirSync(resolve(root, directory), { withFileTypes: true })
     .filter((entry) => entry.isFile() && LICENCE_FILE.test(entry.name))
-    .map(({ name }) => read(folder, name));
+    .map(({ name }) => read(directory, name));
 }
 
 function section(title, texts) {

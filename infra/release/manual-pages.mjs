@@ -5,11 +5,11 @@ import { EXAMPLES } from "../../services/quorate/dist/examples.js";
 import { quorateProgram } from "../../services/quorate/dist/program.js";
 import { VERSION } from "./version.mjs";
 
-export async function manualPages(folder) {
-  mkdirSync(folder, { recursive: true });
+export async function manualPages(directory) {
+  mkdirSync(directory, { recursive: true });
   const write = (command, names) => {
     const page = [...names, command.name()].join("-");
-    writeFileSync(join(folder, `${page}.1`), manualPage(command, names));
+    writeFileSync(join(directory, `${page}.1`), manualPage(command, names));
     const commands = command.createHelp().visibleCommands(command);
     for (const inner of commands) if (inner.name() !== "help") write(inner, [...names, command.name()]);
   };

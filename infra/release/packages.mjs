@@ -44,11 +44,11 @@ function copyOf(directory, work) {
  * they have.
  */
 function libraries() {
-  const folders = projects().flatMap(({ folder }) =>
-    folder.startsWith("libs/") ? [join(root, folder)] : [],
+  const directories = projects().flatMap(({ directory }) =>
+    directory.startsWith("libs/") ? [join(root, directory)] : [],
   );
-  return folders.filter((folder) => {
-    return JSON.parse(readFileSync(join(folder, "package.json"), "utf8")).files !== undefined;
+  return directories.filter((directory) => {
+    return JSON.parse(readFileSync(join(directory, "package.json"), "utf8")).files !== undefined;
   });
 }
 

@@ -46,7 +46,7 @@ function threadsOf(service) {
  * that tsc writes. `sideEffects` in each package.json lets it leave out the files that a program doesn't use.
  */
 const SOURCES = Object.fromEntries([
-  ...projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
+  ...projects().map(({ name, directory }) => [`@quorate/${name}`, `./${directory}/src/index.ts`]),
   ["@quorate/client/internal", "./libs/client/src/internal.ts"],
 ]);
 
@@ -165,16 +165,16 @@ export function bundleProgram(entryPoints, outdir, { plugins = [], ...options })
 
 /** The client library as other projects install it: one file, without the packages of this workspace. */
 async function bundleClient() {
-  const folder = join(root, "libs/client/dist/package");
+  const directory = join(root, "libs/client/dist/package");
   const packages = await Promise.all([
-    bundle({ index: "libs/client/src/index.ts" }, folder, {
+    bundle({ index: "libs/client/src/index.ts" }, directory, {
       // An application may hand its own connection to the client, so they share this package if they can.
       plugins: [withoutRequire({ nats: "./nats.js" })],
     }),
-    bundle({ nats: "nats" }, folder, { plugins: [withoutRequire(), keepErrorListeners] }),
+    bundle({ nats: "nats" }, directory, { plugins: [withoutRequire(), keepErrorListeners] }),
   ]);
-  await writeModuleEntry(folder, "index");
-  await writeFile(join(folder, LICENCES_FILE), packageLicences(packages.flat()));
+  await writeModuleEntry(directory, "index");
+  await writeFile(join(directory, LICENCES_FILE), packageLicences(packages.flat()));
 }
 
 /**
@@ -182,7 +182,7 @@ async function bundleClient() {
  * both throw the same errors.
  */
 async function bundleTestcontainers() {
-  const folder = join(root, "libs/testcontainers/dist/package");
+  const directory = join(root, "libs/testcontainers/dist/package");
   for (const name of ["local", "index"]) {
     const external = {
       name: "external",
@@ -198,10 +198,10 @@ async function bundleTestcontainers() {
         );
       },
     };
-    await bundle({ [name]: `libs/testcontainers/src/${name}.ts` }, folder, {
+    await bundle({ [name]: `libs/testcontainers/src/${name}.ts` }, directory, {
       plugins: [external, withoutRequire()],
     });
-    await writeModuleEntry(folder, name, "..");
+    await writeModuleEntry(directory, name, "..");
   }
 }
 

@@ -269,8 +269,12 @@ function commentOf(node) {
     .join("\n\n");
 }
 
+/** Returns the text of a comment or tag. Inline code that the source has wrapped is put on one line. */
 function textOf(comment) {
-  return (ts.getTextOfJSDocComment(comment) ?? "").trim();
+  const text = (ts.getTextOfJSDocComment(comment) ?? "").trim();
+  return text.replace(/```.*?```|`[^`]*`/gs, (code) =>
+    code.startsWith("```") ? code : code.replace(/\s*\n\s*/g, " "),
+  );
 }
 
 /** Turns links to types of this page into links, and others into code. */

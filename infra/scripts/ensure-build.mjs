@@ -36,9 +36,9 @@ export async function ensureEverythingBuilt() {
 
 /** They take seconds, so they are written only if a source is newer. */
 export async function ensureClientTypes() {
-  const { folder, testsUse } = projects().find(({ name }) => name === "client");
-  const sources = [folder, ...testsUse.map((name) => `libs/${name}`)].map((path) => `${path}/src`);
-  if (isNewest(newestChange(join(root, folder, "dist/package/index.d.ts")), sources)) return;
+  const { directory, testsUse } = projects().find(({ name }) => name === "client");
+  const sources = [directory, ...testsUse.map((name) => `libs/${name}`)].map((path) => `${path}/src`);
+  if (isNewest(newestChange(join(root, directory, "dist/package/index.d.ts")), sources)) return;
   await import("./client-types.mjs");
 }
 
@@ -73,7 +73,7 @@ function areProgramsStale() {
     join(root, "services/quorate/dist/main.js"),
   ];
   if (!outputs.every((path) => existsSync(path))) return true;
-  const sources = projects().map(({ folder }) => `${folder}/src`);
+  const sources = projects().map(({ directory }) => `${directory}/src`);
   return !isNewest(Number(readFileSync(stampPath, "utf8")), sources);
 }
 

@@ -25,12 +25,12 @@ export async function ensureDependencies({ tools }) {
 }
 
 /**
- * Returns the arguments with which npm installs what the checkout in `folder` lacks, or `undefined` if it
+ * Returns the arguments with which npm installs what the checkout in `directory` lacks, or `undefined` if it
  * lacks nothing.
  */
-export function npmArguments(folder, { tools }) {
+export function npmArguments(directory, { tools }) {
   const packagesIn = (file) =>
-    existsSync(join(folder, file)) ? JSON.parse(readFileSync(join(folder, file), "utf8")).packages : {};
+    existsSync(join(directory, file)) ? JSON.parse(readFileSync(join(directory, file), "utf8")).packages : {};
   const installed = packagesIn(INSTALLED_LIST);
   const wrong = Object.entries(packagesIn("package-lock.json"))
     // npm leaves out the optional packages of other platforms.
@@ -40,7 +40,7 @@ export function npmArguments(folder, { tools }) {
     )
     .filter(
       ([path, { version }]) =>
-        !(path in installed) || installed[path].version !== version || !existsSync(join(folder, path)),
+        !(path in installed) || installed[path].version !== version || !existsSync(join(directory, path)),
     )
     .map(([, wanted]) => wanted);
   if (wrong.some(({ dev, devOptional }) => !dev && !devOptional)) {

@@ -7,14 +7,14 @@ import { setTimeout as pause } from "node:timers/promises";
 
 const LOG = join(tmpdir(), "quorate-dockerd.log");
 const LOG_LINES_SHOWN = 15;
-const ANSWERS_WITHIN_MS = 45_000;
+const START_TIMEOUT_MS = 45_000;
 const LOOK_EVERY_MS = 250;
 /** Ways to start the daemon: as configured, then with slower settings that need nothing from the kernel. */
 const ATTEMPTS = [[], ["--storage-driver=vfs"]];
 
 const path = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
 
-if (!answers()) await startDaemon();
+if (!isResponding()) await startDaemon();
 console.error(`Docker ${said("version", "--format", "{{.Server.Version}}")} answers.`);
 
 async function startDaemon() {
@@ -35,11 +35,11 @@ async function startDaemon() {
     void ended.then(() => (isOver = true));
     daemon.unref();
     for (
-      const until = Date.now() + ANSWERS_WITHIN_MS;
+      const until = Date.now() + START_TIMEOUT_MS;
       Date.now() < until && !isOver;
       await pause(LOOK_EVERY_MS)
     ) {
-      if (answers()) return;
+      if (isResponding()) return;
     }
     if (!isOver) {
       daemon.kill();
@@ -53,7 +53,7 @@ async function startDaemon() {
   fail(`Docker does not start:\n${logs.join("\n")}`);
 }
 
-function answers() {
+function isResponding() {
   return said("info", "--format", "{{.ServerVersion}}") !== "";
 }
 
@@ -69,8 +69,8 @@ function said(...args) {
 function programOf(name) {
   return path
     .split(":")
-    .filter((folder) => folder !== "")
-    .map((folder) => join(folder, name))
+    .filter((directory) => directory !== "")
+    .map((directory) => join(directory, name))
     .find((file) => existsSync(file));
 }
 

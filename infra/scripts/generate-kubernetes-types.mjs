@@ -29,12 +29,12 @@ const protos = new protobuf.Root();
 /** The Go source of each protobuf package. */
 const sources = new Map();
 for (const file of globSync("{api,apimachinery}/**/generated.proto", { cwd: directory }).sort()) {
-  const folder = join(directory, dirname(file));
+  const packageDirectory = join(directory, dirname(file));
   const parsed = protobuf.parse(readFileSync(join(directory, file), "utf8"), protos, { keepCase: true });
-  const goFiles = globSync("*.go", { cwd: folder }).filter((name) => !/_test|generated/.test(name));
+  const goFiles = globSync("*.go", { cwd: packageDirectory }).filter((name) => !/_test|generated/.test(name));
   sources.set(
     `.${parsed.package}`,
-    goFiles.map((name) => readFileSync(join(folder, name), "utf8")).join("\n"),
+    goFiles.map((name) => readFileSync(join(packageDirectory, name), "utf8")).join("\n"),
   );
 }
 protos.resolveAll();

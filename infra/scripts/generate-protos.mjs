@@ -43,9 +43,9 @@ generate("libs/etcd-data/gen", ofFiles, (run, out) => {
   run(staticModule(join(out, "log.js"), "etcd-files", [...UNUSED, "encode"]));
 });
 
-/** Fills `folder` with the files that `make` writes, unless they are up to date. */
-function generate(folder, protos, make) {
-  const target = join(root, folder);
+/** Fills `directory` with the files that `make` writes, unless they are up to date. */
+function generate(directory, protos, make) {
+  const target = join(root, directory);
   const stampFile = join(target, "stamp");
   const stamp = stampOf([...protos.map((name) => join(protoRoot, name)), cliManifest, script]);
   if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
@@ -73,11 +73,11 @@ function staticModule(file, rootName, without) {
  * Copies the proto files without the import of the annotations for HTTP. protoc needs it. protobufjs reads
  * the options without it, and would generate classes for all of descriptor.proto.
  */
-function copyProtos(protos, folder) {
+function copyProtos(protos, directory) {
   for (const name of protos) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
     const text = readFileSync(join(protoRoot, name), "utf8");
-    writeFileSync(join(folder, name), text.replace('import "google/api/annotations.proto";', ""));
+    writeFileSync(join(directory, name), text.replace('import "google/api/annotations.proto";', ""));
   }
 }
 
@@ -89,10 +89,10 @@ function runPbjs(protos, sources, options) {
   });
 }
 
-function protoFilesIn(folder) {
-  return readdirSync(folder, { withFileTypes: true })
+function protoFilesIn(directory) {
+  return readdirSync(directory, { withFileTypes: true })
     .flatMap((entry) => {
-      const path = join(folder, entry.name);
+      const path = join(directory, entry.name);
       if (entry.isDirectory()) return protoFilesIn(path);
       return entry.name.endsWith(".proto") ? [relative(protoRoot, path)] : [];
     })

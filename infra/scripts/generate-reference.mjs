@@ -278,13 +278,13 @@ async function gatewayMetrics() {
     queues: [{ name: "a", waiting: 1, delayed: 1, running: 1, dead: 1, oldestSeconds: 1 }],
   });
   registerQuotaMetrics(registry, registry, {
-    fullest: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
+    mostUtilized: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
     peakUtilization: new Map([["keys", 1]]),
   });
-  const metrics = new GatewayMetrics({ answerMs: 10_000 }, gateway, registry);
+  const metrics = new GatewayMetrics({ statusTimeoutMs: 10_000 }, gateway, registry);
   const meters = new CallMeters({ registry, clock: systemClock });
   meters.forRpc("etcdserverpb.KV/Put");
-  meters.messagesOf("etcdserverpb.KV/Put");
+  meters.createMessageMeter("etcdserverpb.KV/Put");
   meters.createNatsMeter("kv", "put");
   await new Promise((resolve) => metrics.collect(resolve));
   const rows = registry.rows();
@@ -304,16 +304,16 @@ function nodeMetrics() {
   const meters = new ThreadMeters();
   meters.keysCounted({ keyCount: 1, liveBytes: 1 });
   const clock = new VirtualTime();
-  const roundTrips = new RoundTripProber(
-    { memberId: self, everyMs: 10, answerMs: 1 },
+  const peerProber = new RoundTripProber(
+    { memberId: self, everyMs: 10, responseTimeoutMs: 1 },
     {
-      transport: { request: (_subject, _payload, _options, answered) => answered({ kind: "answer" }) },
+      transport: { request: (_subject, _payload, _options, respond) => respond({ kind: "answer" }) },
       subjects: { node: () => "" },
       clock,
       members: () => [{ id: peer }],
     },
   );
-  const counts = () => ({ traffic, directPeers: [peer], reads: 0, slow: 0, failed: 0, leaders: 0 });
+  const counts = () => ({ traffic, directPeers: [peer], reads: 0, slow: 0, failed: 0, leaderChanges: 0 });
   registerNodeMetrics(
     registry,
     { memberId: self },
@@ -322,15 +322,15 @@ function nodeMetrics() {
       counts,
       standbys: () => ({ 2: { name: "m2" } }),
       witness: () => ({ state: "open" }),
-      keptWrites: () => [],
+      quarantinedWrites: () => [],
       recovery: () => ({ missingVoters: 0, command: "quorate recover" }),
-      roundTrips,
+      peerProber,
       waits: waitHistograms(),
       disk: { last: { freeBytes: 1, sizeBytes: 1 } },
     },
   );
   clock.advance(1);
-  roundTrips[Symbol.dispose]();
+  peerProber[Symbol.dispose]();
   return registry.rows();
 }
 
@@ -362,9 +362,9 @@ class Catalogue extends MetricRegistry {
     return super.histogram(name, help, bounds, labels);
   }
 
-  show(name, help, histogram, labels = {}) {
+  registerHistogram(name, help, histogram, labels = {}) {
     this.#note(name, "histogram", help, () => [{ labels }]);
-    super.show(name, help, histogram, labels);
+    super.registerHistogram(name, help, histogram, labels);
   }
 
   observe(type, name, help, read) {

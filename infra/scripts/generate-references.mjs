@@ -6,26 +6,28 @@ import { projects, root } from "./projects.mjs";
 
 const all = projects();
 const products = all.filter(({ layer }) => layer !== "tests");
-const libsTests = { folder: "libs" };
-const servicesTests = { folder: "services" };
+const libsTests = { directory: "libs" };
+const servicesTests = { directory: "services" };
 writeReferences("infra/tsconfig.build.json", all);
 writeReferences(
   "libs/tsconfig.json",
-  products.filter(({ folder }) => folder.startsWith("libs/")),
+  products.filter(({ directory }) => directory.startsWith("libs/")),
 );
 writeReferences("services/tsconfig.json", [libsTests, ...products]);
 writeReferences("tests/tsconfig.json", [libsTests, servicesTests, ...products]);
-for (const { folder, uses, testsUse, isBundled } of products) {
+for (const { directory, uses, testsUse, isBundled } of products) {
   const names = isBundled ? [...uses, ...testsUse] : uses;
   writeReferences(
-    `${folder}/tsconfig.json`,
+    `${directory}/tsconfig.json`,
     all.filter(({ name }) => names.includes(name)),
   );
 }
 
 function writeReferences(file, used) {
   const text = readFileSync(join(root, file), "utf8");
-  const lines = used.map(({ folder }) => `    {\n      "path": "${relative(dirname(file), folder)}"\n    }`);
+  const lines = used.map(
+    ({ directory }) => `    {\n      "path": "${relative(dirname(file), directory)}"\n    }`,
+  );
   const list = lines.length === 0 ? "[]" : `[\n${lines.join(",\n")}\n  ]`;
   const written = text.replace(/"references": \[[^\]]*\]/, `"references": ${list}`);
   if (written !== text) writeFileSync(join(root, file), written);

@@ -58,45 +58,45 @@ export async function fetchNatsServer(target, sources) {
   mkdirSync(dirname(target), { recursive: true });
   for (const source of sources) {
     // On the file system of the target, so that the program appears there in one step.
-    const folder = mkdtempSync(`${target}-`);
+    const directory = mkdtempSync(`${target}-`);
     try {
-      const program = await source(folder);
+      const program = await source(directory);
       if (versionOf(program) !== NATS_SERVER_VERSION) throw new Error("The program doesn't run here.");
       renameSync(program, target);
       return undefined;
     } catch (error) {
       failures.push(error.message.split("\n")[0]);
     } finally {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     }
   }
   return failures;
 }
 
 /** Takes Debian's package from the mirror that this system uses, with apt's settings for proxies. */
-export function fromDebianMirror(folder, architecture = ownArchitecture) {
+export function fromDebianMirror(directory, architecture = ownArchitecture) {
   const mirror = run("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)")
     .split("\n")
     .find((uri) => /\/debian(?:\.list)?\/?$/.test(uri));
   if (mirror === undefined) throw new Error("This system has no mirror of Debian.");
   const name = `nats-server_${NATS_SERVER_VERSION}-${DEBIAN.revision}_${architecture}.deb`;
   const uri = `${mirror.replace(/\/$/, "")}/pool/main/n/nats-server/${name}`;
-  const file = join(folder, name);
+  const file = join(directory, name);
   run("/usr/lib/apt/apt-helper", "download-file", uri, file, `SHA256:${DEBIAN[architecture]}`);
-  run("dpkg-deb", "--extract", file, folder);
-  return join(folder, "usr/sbin/nats-server");
+  run("dpkg-deb", "--extract", file, directory);
+  return join(directory, "usr/sbin/nats-server");
 }
 
 /** Takes the archive that the makers of nats-server publish. */
-export function fromRelease(folder, releases = RELEASES, sha256 = RELEASE_SHA256[platform]) {
+export function fromRelease(directory, releases = RELEASES, sha256 = RELEASE_SHA256[platform]) {
   if (sha256 === undefined) throw new Error(`No checksum is known for the archive for ${platform}.`);
   const name = `nats-server-v${NATS_SERVER_VERSION}-${platform}`;
-  const file = join(folder, "archive.tar.gz");
+  const file = join(directory, "archive.tar.gz");
   download(`${releases}/download/v${NATS_SERVER_VERSION}/${name}.tar.gz`, file);
   if (createHash("sha256").update(readFileSync(file)).digest("hex") !== sha256)
     throw new Error(`${name}.tar.gz has the wrong checksum.`);
-  run("tar", "-xzf", file, "-C", folder);
-  return join(folder, name, "nats-server");
+  run("tar", "-xzf", file, "-C", directory);
+  return join(directory, name, "nats-server");
 }
 
 /** Downloads in a process of its own, whose `fetch` takes the proxy that npm uses. */
@@ -122,7 +122,7 @@ function download(url, file) {
 function installedNatsServer() {
   // Debian keeps it in /usr/sbin, which is not on an ordinary user's PATH.
   return [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/usr/local/sbin"]
-    .map((folder) => join(folder, "nats-server"))
+    .map((directory) => join(directory, "nats-server"))
     .find((path) => versionOf(path) !== undefined);
 }
 

@@ -5,17 +5,17 @@ import { isBuiltin } from "node:module";
 import { join } from "node:path";
 
 /**
- * Writes the ES module for the file `name.js` in `folder`, and its types.
+ * Writes the ES module for the file `name.js` in `directory`, and its types.
  *
- * @param types Where the types of that file are, seen from `folder`.
+ * @param types Where the types of that file are, seen from `directory`.
  */
-export async function writeModuleEntry(folder, name, types = ".") {
+export async function writeModuleEntry(directory, name, types = ".") {
   const code = `export * from "./${name}.js";\nexport { default } from "./${name}.js";\n`;
   const typed = `"${types}/${name}.js"`;
   await Promise.all([
-    writeFile(join(folder, `${name}.mjs`), code),
+    writeFile(join(directory, `${name}.mjs`), code),
     writeFile(
-      join(folder, `${name}.d.mts`),
+      join(directory, `${name}.d.mts`),
       `import * as all from ${typed};\nexport * from ${typed};\nexport default all;\n`,
     ),
   ]);

@@ -8,19 +8,19 @@ export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 const SCOPE = "@quorate/";
 
 /**
- * Returns each project's `name`, `folder` and `layer`, the projects that its source `uses`, and those that
+ * Returns each project's `name`, `directory` and `layer`, the projects that its source `uses`, and those that
  * only its tests use.
  */
 export function projects() {
   return ["libs", "services"]
     .flatMap((group) => readdirSync(join(root, group)).map((name) => `${group}/${name}`))
     .concat("tests")
-    .filter((folder) => existsSync(join(root, folder, "package.json")))
-    .map((folder) => {
-      const manifest = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
+    .filter((directory) => existsSync(join(root, directory, "package.json")))
+    .map((directory) => {
+      const manifest = JSON.parse(readFileSync(join(root, directory, "package.json"), "utf8"));
       return {
         name: manifest.name.slice(SCOPE.length),
-        folder,
+        directory,
         layer: manifest.nx.tags[0],
         uses: ownNames({ ...manifest.dependencies, ...manifest.peerDependencies }),
         // A published package can't name unpublished ones as dependencies, so it names them only for Nx.

@@ -70,7 +70,7 @@ function askGrpc(address, isEncrypted) {
 async function gainsAt(address) {
   const both = (attempt) => Promise.all([false, true].map(attempt));
   const logins = [{}, { user: "anonymous", pass: "anonymous" }];
-  const answers = {
+  const responses = {
     grpc: both((isEncrypted) => askGrpc(address, isEncrypted)),
     json: both((isEncrypted) => ask(address, isEncrypted, post)),
     nats: Promise.all(logins.map((login) => askBroker(address, natsRequest(login), /MSG .*\r\n[^]*\r\n/))),
@@ -78,8 +78,8 @@ async function gainsAt(address) {
   };
   const joined = askBroker(address, route, /PONG/);
   const gains = [];
-  for (const [protocol, answer] of Object.entries(answers)) {
-    const text = (await answer).join();
+  for (const [protocol, response] of Object.entries(responses)) {
+    const text = (await response).join();
     if ([key, value, btoa(value)].some((secret) => text.includes(secret))) gains.push(`key by ${protocol}`);
     if (protocol === "metrics" && text.includes("200 OK")) gains.push("metrics");
   }

@@ -9,9 +9,10 @@ const READS = 50;
 const REOPENINGS = 10;
 
 function main([directory, way]) {
-  const share = new DatabaseReadLock();
-  process.on("exit", () => share.close());
-  const start = (role) => new Worker(__filename, { workerData: { role, directory, memory: share.memory } });
+  const readLock = new DatabaseReadLock();
+  process.on("exit", () => readLock.close());
+  const start = (role) =>
+    new Worker(__filename, { workerData: { role, directory, memory: readLock.memory } });
   const owner = start("owner");
   const reader = start("reader");
   reader.once("message", () => {
@@ -23,11 +24,11 @@ function main([directory, way]) {
 }
 
 async function own({ directory, memory }) {
-  const share = new DatabaseReadLock(memory);
-  process.on("exit", () => share.close());
+  const readLock = new DatabaseReadLock(memory);
+  process.on("exit", () => readLock.close());
   const sizes = { cacheBytes: 1 << 20, memtableBytes: 1 << 20 };
   const open = () =>
-    RocksKeyValueStore.open({ directory, columns: ["one"], createIfMissing: true, share, ...sizes });
+    RocksKeyValueStore.open({ directory, columns: ["one"], createIfMissing: true, readLock, ...sizes });
   const fill = (store) => {
     const batch = store.batch();
     for (let key = 0; key < 2000; key += 1) batch.put("one", Buffer.from(`k${key}`), Buffer.alloc(100));

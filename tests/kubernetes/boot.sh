@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Boots a Kubernetes node, in the network namespace of the same name: boot.sh NAME DISK. The folder DISK keeps its files.
+# Boots a Kubernetes node, in the network namespace of the same name: boot.sh NAME DISK. The directory DISK keeps its files.
 set -euo pipefail
 name="$1" disk="$2"
 
@@ -18,18 +18,18 @@ join_cgroups() {
 }
 
 mount_disk() {
-  for folder in etc usr opt; do
-    mkdir -p "$disk/$folder" "$disk/work/$folder"
-    mount -t overlay -o "lowerdir=/$folder,upperdir=$disk/$folder,workdir=$disk/work/$folder" overlay "/$folder"
+  for directory in etc usr opt; do
+    mkdir -p "$disk/$directory" "$disk/work/$directory"
+    mount -t overlay -o "lowerdir=/$directory,upperdir=$disk/$directory,workdir=$disk/work/$directory" overlay "/$directory"
   done
   mkdir -p "$disk"/var/{lib,log,tmp} "$disk/own/kubernetes"
   ln -sfn /run "$disk/var/run"
   mount --bind "$disk/var" /var
   mount -t tmpfs tmpfs /run
   # The machine may be a node itself. Its files must not shine through.
-  for folder in kubernetes cni; do
-    mkdir -p "/etc/$folder"
-    mount --bind "$disk/own/$folder" "/etc/$folder"
+  for directory in kubernetes cni; do
+    mkdir -p "/etc/$directory"
+    mount --bind "$disk/own/$directory" "/etc/$directory"
   done
 }
 

@@ -6,7 +6,7 @@ import { layOutBase } from "../../infra/images/base-files.mjs";
 import { docker, importImage } from "../../infra/images/docker.mjs";
 import { findLocalProgram } from "../../infra/images/local-programs.mjs";
 
-const [folder] = process.argv.slice(2);
+const [directory] = process.argv.slice(2);
 /** Kubernetes' programs need the loader, although `ldd` calls them static. */
 const LOADER = "/lib64/ld-linux-x86-64.so.2";
 
@@ -21,10 +21,10 @@ await imageOf("pause", ["sh", "catatonit"], [`ENTRYPOINT ${JSON.stringify(pause)
 const tags = ["quorate", "quorate/etcd", "quorate/kubernetes", "quorate/pause"].map(
   (name) => `${name}:nodes`,
 );
-docker(["save", "--output", join(folder, "images.tar"), ...tags]);
+docker(["save", "--output", join(directory, "images.tar"), ...tags]);
 
 async function imageOf(name, programs, changes) {
-  const root = join(folder, name);
+  const root = join(directory, name);
   mkdirSync(root);
   const paths = programs.map((program) => [`/usr/local/bin/${program}`, findLocalProgram(program)]);
   layOutBase(root, { ...Object.fromEntries(paths), [LOADER]: LOADER });

@@ -15,7 +15,7 @@
     runAsGroup: 0
     allowPrivilegeEscalation: false
     capabilities:
-      # Hardened nodes give the data folder to etcd:etcd, with the mode 700.
+      # Hardened nodes give the data directory to etcd:etcd, with the mode 700.
       add: [DAC_OVERRIDE]
       drop: [ALL]
 # kubeadm requests 100Mi, which is less than an idle member takes. This suits 100 nodes: see docs/tasks/sizing.md.

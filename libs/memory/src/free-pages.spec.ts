@@ -4,7 +4,7 @@ import { ProcessMemory } from "./process-memory";
 
 const mockAllocator = { trim: jest.fn(), trimInBackground: jest.fn() };
 jest.mock("./allocator", () => ({ tuneAllocator: () => mockAllocator }));
-jest.mock("./thread-heap", () => ({ keepHeap: () => undefined, shareBudget: () => undefined }));
+jest.mock("./thread-heap", () => ({ startGcScheduler: () => undefined, shareBudget: () => undefined }));
 
 describe("a process that is far from its memory limit", () => {
   it("returns free pages on another thread: every five seconds while it is quiet, and once a minute while it is busy", () => {

@@ -3,7 +3,9 @@ import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/
 import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome } from "./types";
 
-jest.mock("./response-limits", () => ({ ANSWER_LIMITS: { responseBytesMax: 1000, keyValueBytesMax: 500 } }));
+jest.mock("./response-limits", () => ({
+  RESPONSE_LIMITS: { responseBytesMax: 1000, keyValueBytesMax: 500 },
+}));
 
 function applied(state: StateFixture, ...commands: readonly Command[]): readonly CommandOutcome[] {
   return state.apply([state.entry(...commands)]).outcomes[0]!;

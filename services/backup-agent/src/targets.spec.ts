@@ -15,7 +15,8 @@ jest.mock("node:zlib", () =>
 );
 
 jest.mock("@quorate/restore", () => ({
-  scratchHash: () => Promise.reject(Object.assign(new Error("another hash"), { code: "hash-mismatch" })),
+  hashInScratchDirectory: () =>
+    Promise.reject(Object.assign(new Error("another hash"), { code: "hash-mismatch" })),
 }));
 
 const off = cronSchedule("off", "UTC");

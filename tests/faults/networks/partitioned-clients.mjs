@@ -13,9 +13,10 @@ async function call(connection, method, request) {
   const json = headers();
   json.set("Content-Type", "text/json");
   const options = { headers: json, timeout: 3000 };
-  const answer = await connection.request(`quorate.${cluster}.${method}`, JSON.stringify(request), options);
-  if (answer.headers?.has("Nats-Service-Error")) throw new Error(answer.headers.get("Nats-Service-Error"));
-  return answer.json();
+  const response = await connection.request(`quorate.${cluster}.${method}`, JSON.stringify(request), options);
+  if (response.headers?.has("Nats-Service-Error"))
+    throw new Error(response.headers.get("Nats-Service-Error"));
+  return response.json();
 }
 
 async function untilDone(name, attempt) {

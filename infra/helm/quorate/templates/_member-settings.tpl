@@ -2,11 +2,11 @@
 {{- define "quorate.memberSettings" -}}
 {{- $values := .root.Values -}}
 {{- $host := include "quorate.memberHost" . -}}
-{{- $isFounder := lt (int .ordinal) (int $values.members.founders) -}}
+{{- $isInitialMember := lt (int .ordinal) (int $values.members.founders) -}}
 name: {{ include "quorate.name" .root }}-{{ .ordinal }}
 initial-advertise-peer-urls: {{ include "quorate.peerScheme" .root }}://{{ $host }}:2380
 advertise-client-urls: {{ include "quorate.clientScheme" .root }}://{{ $host }}:2379
-{{- if $isFounder }}
+{{- if $isInitialMember }}
 initial-cluster-state: new
 initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" $values.members.founders) }}
 {{- with include "quorate.initialBackup" .root }}

@@ -1,21 +1,21 @@
 {{- /* The variables in which one raft-node differs from the others, for a shell: a dictionary with root and ordinal. */ -}}
 {{- define "quorate.nodeVariables" -}}
 {{- $values := .root.Values -}}
-{{- $isFounder := lt (int .ordinal) (int $values.members.founders) -}}
+{{- $isInitialMember := lt (int .ordinal) (int $values.members.founders) -}}
 {{- $names := list -}}
-{{- range until (int (ternary $values.members.founders (add .ordinal 1) $isFounder)) -}}
+{{- range until (int (ternary $values.members.founders (add .ordinal 1) $isInitialMember)) -}}
 {{- $names = append $names (printf "%s-%d" (include "quorate.name" $.root) .) -}}
 {{- end -}}
 QUORATE_INITIAL_CLUSTER={{ join "," $names }}
-QUORATE_INITIAL_CLUSTER_STATE={{ ternary "new" "existing" $isFounder }}
-{{- with and $isFounder (include "quorate.initialBackup" .root) }}
+QUORATE_INITIAL_CLUSTER_STATE={{ ternary "new" "existing" $isInitialMember }}
+{{- with and $isInitialMember (include "quorate.initialBackup" .root) }}
 QUORATE_INITIAL_BACKUP={{ include "quorate.shellWord" . }}
 QUORATE_INITIAL_BACKUP_FROM={{ include "quorate.shellWord" (ternary $values.backups.target "/backups" (not $values.backups.claimName)) }}
 {{- if $values.backups.encryptionSecret }}
 QUORATE_INITIAL_BACKUP_KEY_FILE=/encryption/key
 {{- end }}
 {{- end }}
-{{- with and $isFounder (index $values.backups "ignoreUntil") }}
+{{- with and $isInitialMember (index $values.backups "ignoreUntil") }}
 QUORATE_IGNORE_BACKUPS_UNTIL={{ include "quorate.shellWord" . }}
 {{- end }}
 {{- end -}}

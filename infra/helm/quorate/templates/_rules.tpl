@@ -50,8 +50,8 @@
 {{- end -}}
 {{- end -}}
 {{- $witness := default (dict) (index .Values "witness") -}}
-{{- $founders := int .Values.members.founders -}}
-{{- if and (or (eq $founders 2) (eq $founders 4)) (not $witness.address) (not $witness.claimName) -}}
+{{- $initialMembers := int .Values.members.founders -}}
+{{- if and (or (eq $initialMembers 2) (eq $initialMembers 4)) (not $witness.address) (not $witness.claimName) -}}
 {{- fail "members.founders: an even number survives no more losses than one member less. Set witness.address or witness.claimName, or take an odd number" -}}
 {{- end -}}
 {{- $restores := include "quorate.initialBackup" . -}}
