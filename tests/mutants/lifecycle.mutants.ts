@@ -185,8 +185,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "empty-member-hides-a-lost-disk",
     breaks: "a member that has lost its disk doesn't vote because an empty one responds under another's id",
     file: "libs/lifecycle/src/join/late-initial-member.ts",
-    find: "isResponseHidden === true",
-    replace: "isResponseHidden === null",
+    find: 'response?.kind !== "begun"',
+    replace: "response === undefined",
     ...LIVES,
   },
   {

@@ -96,6 +96,7 @@ const NO_PEER_RESPONDS: Partial<QueryResponses> = {
   members: "unconfirmed",
   reports: [],
   voters: [],
+  storedPeerUrls: [],
   diskSpace: { problem: undefined },
   ownData: dataUpTo(10),
 };

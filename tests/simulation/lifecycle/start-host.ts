@@ -344,6 +344,11 @@ export class StartHost implements LifecycleHost {
         return { ownData: this.#measure(question) };
       case "log":
         return { log: this.#logEnd() };
+      case "storedPeerUrls": {
+        const { data } = machine.disk;
+        const members = data === undefined ? [] : lastAppliedEntry(data).membership.members;
+        return { storedPeerUrls: members.find(({ id }) => id === question.self)?.peerUrls ?? [] };
+      }
       case "voters": {
         const { members, configuration } = lastAppliedEntry(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));

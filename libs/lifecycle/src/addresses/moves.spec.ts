@@ -54,8 +54,10 @@ describe("a member with data at a new address", () => {
     usedDirectoryWith({ addresses: { own: ["http://old"], vacated: known } });
 
   it("notes the old one first, and then says that its data may be a clone", () => {
-    expect(decideNext({}, withVacated(undefined))).toEqual({ kind: "write", ...withVacated(vacated) });
-    const alone = { record: { ...withVacated(vacated).record, identity: { ...IDENTITY, peers: [] } } };
+    const identity = { ...IDENTITY, peers: [] };
+    const alone = { record: { ...withVacated(vacated).record, identity } };
+    const beforeMove = { record: { ...withVacated(undefined).record, identity } };
+    expect(decideNext({}, beforeMove)).toEqual({ kind: "write", ...alone });
     expect(nextStepWithAdvice({}, alone)).toMatchObject({
       warnings: [{ kind: "moved", from: ["http://old"] }],
       texts: [expect.stringMatching(/http:..old.*--force-new-cluster/)],

@@ -124,8 +124,8 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
           : `no leader has confirmed the new address ${withinTimeout}`;
       return (
         `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${why}. If the member has moved, run ` +
-        `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum ` +
-        `for that, start it with \`--moved-from ${reason.from[0]}\`. Never do so with a copy of a member. ` +
+        `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum, ` +
+        `or no longer lists this member, start it with \`--moved-from ${reason.from[0]}\`. Never do so with a copy of a member. ` +
         remedyText({ kind: "separate-copy" })
       );
     }

@@ -32,15 +32,8 @@ export function bootstrap(input: StartInput): Step {
   // The initial members that respond may all be empty, while replaced members and members that joined later
   // have the data.
   if (responses.notices === undefined) return ask({ about: "notices" });
-  // After a swap of volumes, an empty initial member responds under the id of a member that runs elsewhere.
-  // That hides the running member's response, which may be the only one that knows of a lost disk.
-  const { initialMembers, notices } = responses;
-  const isResponseHidden = initialMembers.some(
-    ({ id, response }) => response?.kind === "empty" && notices.some(({ sender }) => sender === id),
-  );
   const earlierRun = findEarlierRun(input, self, decision, responses.initialMembers, responses.notices);
-  if (earlierRun !== undefined)
-    return joinAsLateInitialMember(input, self, { ...earlierRun, isResponseHidden });
+  if (earlierRun !== undefined) return joinAsLateInitialMember(input, self, earlierRun);
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.explicitIds === undefined });
   // The backup target is checked last. A missing initial member may have been restored from those backups,

@@ -28,6 +28,7 @@ export type HostQuery =
       readonly waitsFor?: readonly string[];
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
+  | { readonly about: "storedPeerUrls"; readonly self: bigint }
   /** `requiredIds` are the members to query in any case. */
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "initialMembers"; readonly self: bigint }
@@ -95,6 +96,8 @@ export interface QueryResponses {
         readonly readAt: number;
       }
     | "unreadable";
+  /** This member's peer URLs in the member list of its own data. None if the data can't be read. */
+  readonly storedPeerUrls: readonly string[];
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
   /** Whether there is disk space for a quarantine and a new copy of the data. If not, `problem` says why. */

@@ -12,11 +12,6 @@ export interface EarlierRun {
    */
   readonly hasLostData: boolean;
   readonly copies: readonly MemberWithData[];
-  /**
-   * A running member could not say whether this one has lost its disk, because another process has responded
-   * under its id.
-   */
-  readonly isResponseHidden?: boolean;
 }
 
 /** Decides for an empty initial member that finds its cluster running. */
@@ -28,11 +23,7 @@ export function joinAsLateInitialMember(input: StartInput, memberId: bigint, ear
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 
-function joinAsMember(
-  input: StartInput,
-  memberId: bigint,
-  { hasLostData, isResponseHidden }: EarlierRun,
-): Step | undefined {
+function joinAsMember(input: StartInput, memberId: bigint, { hasLostData }: EarlierRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
   const list = queryMemberList(
     input,
@@ -45,7 +36,7 @@ function joinAsMember(
   const self = initialMember ?? list.members.find((member) => hasOwnUrls(input, member));
   if (self === undefined || hasEverStarted(self) || (initialMember !== undefined && hasLostData))
     return healOrRefuse(input, self?.id);
-  if (initialMember !== undefined && isResponseHidden === true) return undefined;
+  if (initialMember !== undefined && lacksResponseOfRunningMember(input)) return undefined;
   // This initial member has never run, but it starts as a joining member. If two empty members started as
   // initial members, they could elect one of themselves, although the third initial member has restored data.
   return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
@@ -60,15 +51,22 @@ function joinAsRaftNode(
   memberId: bigint,
   { hasLostData, copies }: EarlierRun,
 ): Step | undefined {
-  const { notices = [], initialMembers = [] } = input.responses;
+  const { notices = [] } = input.responses;
   const hasLeader =
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;
   if (hasLostData || input.flags.explicitIds !== undefined) return healOrRefuse(input, memberId);
-  // No agreement names this initial member, so it may have been left out, or removed and added again. But an
-  // initial member that runs and was slow to answer may know that this directory is the agreed one.
-  const isResponseLate = initialMembers.some(
-    ({ id, response }) => response === undefined && notices.some(({ sender }) => sender === id),
+  // No agreement names this initial member, so it may have been left out, or removed and added again.
+  return lacksResponseOfRunningMember(input) ? undefined : findOwnId(input, memberId);
+}
+
+/**
+ * Whether an initial member runs, but has not said what it knows about this member's data directory. It may be the only one that knows of a lost disk. Its response may be late. Or, after a swap of volumes, an empty member has responded under its id.
+ */
+function lacksResponseOfRunningMember({
+  responses: { initialMembers = [], notices = [] },
+}: StartInput): boolean {
+  return initialMembers.some(
+    ({ id, response }) => response?.kind !== "begun" && notices.some(({ sender }) => sender === id),
   );
-  return isResponseLate ? undefined : findOwnId(input, memberId);
 }

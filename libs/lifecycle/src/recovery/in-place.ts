@@ -100,8 +100,10 @@ export function recordAfterRecovery(record: MemberRecord, intent: RecoveryIntent
   // A `--force-new-cluster` that is still among the flags must stay without effect.
   const forced = identity?.forced && { ...identity.forced, clusterId };
   const next = intent.mayBeUnlisted === true ? "following" : "none";
+  // The operator has chosen the source's data as the cluster, so they may start at any address, as after a recovery by restore.
+  const own = intent.isSource ? undefined : addresses.own;
   return {
-    ...withAddresses(record, { formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
+    ...withAddresses(record, { own, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
     identity: identity && { ...identity, clusterId, forced },
     lineage,
     recovery: recovery.state === "applying" ? { ...recovery, next } : { state: next },

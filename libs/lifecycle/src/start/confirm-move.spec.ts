@@ -9,20 +9,21 @@ import {
   usedDirectoryWith,
 } from "../../testing/starting-member";
 import type { Addresses } from "../record";
+import { recordAfterRecovery } from "../recovery";
 
 const MOVED: Addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
-const DIRECTORY = usedDirectoryWith({ addresses: MOVED });
+const DIRECTORY = usedDirectoryWith({ addresses: { own: MOVED.own } });
 const CONFIRMED = { kind: "write", record: { addresses: { ...MOVED, own: ["http://m1"] } } };
 
 describe("data at a new peer URL", () => {
   it("start if their own member list has it", () => {
-    const voters = [{ name: "m1", peerUrls: ["http://m1"] }];
-    expect(decideNext({}, DIRECTORY, { voters }, OFFLINE)).toMatchObject(CONFIRMED);
+    const storedPeerUrls = ["http://m1"];
+    expect(decideNext({}, DIRECTORY, { storedPeerUrls }, OFFLINE)).toMatchObject(CONFIRMED);
   });
 
   it("start if the cluster's member list has got it while they were down", () => {
-    const voters = [{ name: "m1", peerUrls: ["http://old"] }];
-    expect(decideNext({}, DIRECTORY, { voters }, OFFLINE).kind).toBe("connect");
+    const storedPeerUrls = ["http://old"];
+    expect(decideNext({}, DIRECTORY, { storedPeerUrls }, OFFLINE).kind).toBe("connect");
     expect(
       decideNext({}, DIRECTORY, { members: memberListWith(listedMember(1n, "m1", true)) }),
     ).toMatchObject(CONFIRMED);
@@ -48,6 +49,23 @@ describe("data at a new peer URL", () => {
     });
   });
 
+  it("store nothing while they are unconfirmed, and keep away from their last address", () => {
+    expect(decideNext({}, DIRECTORY, {}, OFFLINE)).toMatchObject({
+      kind: "connect",
+      network: { blockedUrls: expect.arrayContaining(["http://old"]) },
+    });
+    expect(decideNext({}, DIRECTORY)).toEqual({ kind: "refuse", reason: expect.anything() });
+  });
+
+  it("start if the operator has recovered the cluster from them", () => {
+    const record = recordAfterRecovery(DIRECTORY.record, {
+      lineage: { clusterId: 9n, ancestors: [] },
+      isSource: true,
+    });
+    expect(decideNext({}, { record }, { serverInfos: [] }, OFFLINE).kind).toBe("connect");
+    expect(record.addresses.own).toBeUndefined();
+  });
+
   it("wait a while for a leader, and then exit so that a supervisor tries again", () => {
     expect(decideNext({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 999 }).kind).toBe("wait");
     expect(nextStepWithAdvice({ joinWaitMs: 1000 }, DIRECTORY, {}, { elapsedMs: 1000 })).toMatchObject({
@@ -65,7 +83,9 @@ describe("data at a new peer URL", () => {
   it("need no confirmation if they know no other member, or if only the scheme has changed", () => {
     const identity = { ...IDENTITY, peers: [] };
     expect(decideNext({}, usedDirectoryWith({ addresses: MOVED, identity })).kind).toBe("run");
-    expect(decideNext({ peerUrls: ["https://old"] }, DIRECTORY).kind).toBe("run");
+    expect(decideNext({ peerUrls: ["https://old"] }, usedDirectoryWith({ addresses: MOVED })).kind).toBe(
+      "run",
+    );
   });
 
   it("need one if they are alone, but still watch former members", () => {

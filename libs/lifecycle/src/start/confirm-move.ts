@@ -8,7 +8,7 @@
  * `--moved-from`. The flag names the former address, so it has no effect if it stays in the settings and
  * these are cloned later.
  */
-import { abandonedPeerUrls, watchedUrls } from "../addresses";
+import { abandonedPeerUrls, recordAfterMove, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
 import type { StartInput } from "../inputs";
 import { lastListenedUrls } from "../observations";
@@ -24,22 +24,23 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
   if (!needsConfirmation(input, identity)) return undefined;
   const { flags, directory, responses, network } = input;
   const from = abandonedPeerUrls(input, identity);
-  const isListed = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean =>
-    haveCommonAddress(peerUrls, flags.peerUrls);
-  const confirmStep = write(withAddresses(directory.record, { own: flags.peerUrls }), {
-    kind: "moved",
-    from,
-  });
+  // The move is stored only once it is confirmed, so that a refused start leaves no trace.
+  const movedRecord = recordAfterMove(input, identity) ?? directory.record;
+  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), { kind: "moved", from });
   if (flags.movedFrom !== undefined && haveCommonAddress(from, [flags.movedFrom])) return confirmStep;
 
   // If several members move at once, the cluster has no leader to ask. Their own data have the updated list.
   if (network === undefined) {
-    if (responses.voters === undefined) return ask({ about: "voters" });
-    if (responses.voters.some((voter) => voter.name === identity.name && isListed(voter))) return confirmStep;
+    const { storedPeerUrls } = responses;
+    if (storedPeerUrls === undefined) return ask({ about: "storedPeerUrls", self: identity.memberId });
+    if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return confirmStep;
   }
 
   // The list may have been updated while this member was down.
-  const connection = connectAsPossibleClone(input, identity);
+  const connection = connectAsPossibleClone(
+    { ...input, directory: { ...directory, record: movedRecord } },
+    identity,
+  );
   if (connection !== undefined) return connection;
   if (responses.members === undefined) return ask({ about: "members" });
   const move = { from, movedId: identity.memberId };
@@ -49,7 +50,10 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
       : refuse({ kind: "move-unconfirmed", ...move });
   const { clusterId, members } = responses.members;
   const self = members.find(({ id }) => id === identity.memberId);
-  const isUpdated = clusterId === identity.clusterId && self !== undefined && isListed(self);
+  const isUpdated =
+    clusterId === identity.clusterId &&
+    self !== undefined &&
+    haveCommonAddress(self.peerUrls, flags.peerUrls);
   return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...move });
 }
 

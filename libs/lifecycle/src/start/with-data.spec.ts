@@ -71,7 +71,7 @@ describe("a member with data", () => {
     expect(step).toMatchObject(
       code
         ? { kind: "refuse", reason: { kind: "clone-of-running-member", name, url }, code }
-        : { kind: "write" },
+        : { kind: "connect" },
     );
   });
 

@@ -40,8 +40,8 @@ export function decideWithData(input: StartInput): Step {
     refuseOtherClusterName(input, identity) ??
     (retirement?.state === "replaced" ? quarantineReplacedData(input, retirement) : undefined) ??
     refuseClone(input, identity) ??
-    writeMove(input, identity) ??
     confirmMove(input, identity) ??
+    writeMove(input, identity) ??
     checkCancellation(input, identity) ??
     checkSuccessorAtStart(input, identity) ??
     healUnusableData(input, identity) ??

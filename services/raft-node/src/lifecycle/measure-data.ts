@@ -99,6 +99,12 @@ export function toLogOwnerAndEnd(start: LogStart): Exclude<QueryResponses["log"]
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
 
+/** Returns a member's peer URLs in the member list of stopped data. Corruption is left to the start, which reports it. */
+export async function readStoredPeerUrls(path: string, memberId: bigint): Promise<readonly string[]> {
+  const stored = await readIdentityFromDatabases(path).catch(() => undefined);
+  return stored?.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+}
+
 /**
  * Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports
  * it.

@@ -49,7 +49,7 @@ import { initialBackupLocation, stageInitialBackup } from "../startup/restore/in
 import { checkInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
 import { BootstrapPeers } from "./bootstrap-peers";
-import { measureOwnData, readStoredVoters, readLogEnd } from "./measure-data";
+import { measureOwnData, readStoredPeerUrls, readStoredVoters, readLogEnd } from "./measure-data";
 import { queryMemberReports } from "./member-reports";
 import { toLifecycleFlags, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
@@ -176,6 +176,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return { ownData: await measureOwnData(dataDir, question) };
       case "log":
         return { log: await readLogEnd(dataDir) };
+      case "storedPeerUrls":
+        return { storedPeerUrls: await readStoredPeerUrls(dataDir, question.self) };
       case "voters":
         return { voters: await readStoredVoters(dataDir) };
       case "diskSpace":
