@@ -27,8 +27,8 @@ export type GcKind = "young" | "all" | "shrink";
 export interface GcSchedulerDependencies {
   readonly clock: Clock;
   readonly measure: () => HeapUsage;
-  readonly collect: (collection: GcKind) => void;
-  /** Whether there was a full collection since the last call, including V8's own. */
+  readonly collect: (gcKind: GcKind) => void;
+  /** Returns whether a full garbage collection has run since the last call, including one that V8 started itself. */
   readonly hasCollectedAll: () => boolean;
   /** Returns how much more the process may allocate before it is under memory pressure. */
   readonly headroomBytes: () => number;
@@ -41,31 +41,25 @@ export interface GcSchedulerDependencies {
  * process with much headroom.
  */
 const CHECK_INTERVAL_MS = { min: 4, usual: 128, max: 1000 };
-/** The most garbage that a thread can make in a millisecond. */
+/** The maximum rate at which a thread can produce garbage, in bytes per millisecond. */
 const GROWTH_BYTES_PER_MS_MAX = 1024 * 1024;
 /**
  * The largest fraction of its time that a thread spends in forced full collections, unless the process is
  * about to reach its limit.
  */
 const FULL_GC_TIME_FRACTION_MAX = 0.25;
-/** A thread that allocates less than {@link IDLE_BYTES} in this time is idle. */
+/** A thread that allocates less than {@link IDLE_ALLOCATION_BYTES_MAX} in this time is idle. */
 const IDLE_MS = 2000;
-const IDLE_BYTES = 1024 * 1024;
+const IDLE_ALLOCATION_BYTES_MAX = 1024 * 1024;
 /**
  * How much a thread must have allocated since the last shrink before it shrinks again. Shrinking pauses the
  * thread.
  */
-const WORK_BYTES = 8 * 1024 * 1024;
-/**
- * The largest heap that is shrunk. A larger one would pause the thread for too long, and V8 collects it
- * incrementally later.
- */
+const ALLOCATED_BYTES_BEFORE_SHRINK = 8 * 1024 * 1024;
+/** The maximum size of a heap that the scheduler shrinks. Shrinking a larger heap would pause the thread for too long, and V8 collects such a heap incrementally later. */
 const SHRINKABLE_BYTES_MAX = 64 * 1024 * 1024;
-/**
- * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is checked this often, and
- * collected if V8 has not done so since the last check. V8's own collections keep the optimized code.
- */
-const ROUTINE_MS = 300_000;
+/** The interval of routine full garbage collections. Under a light load, V8 lets garbage pile up for half an hour. So the scheduler collects a small heap at this interval, unless V8 has done so in the meantime. V8's own collections are preferable, because they keep the optimized code. */
+const ROUTINE_GC_INTERVAL_MS = 300_000;
 
 /**
  * Forces garbage collections in one thread before its garbage exceeds the budget, and shrinks the heap once
@@ -74,26 +68,26 @@ const ROUTINE_MS = 300_000;
  */
 export class GcScheduler {
   #checkIntervalMs = CHECK_INTERVAL_MS.usual;
-  #bytes: number;
-  /** The lowest usage since the last young and the last full collection. Anything above it may be garbage. */
-  #youngFloor: number;
-  #fullFloor: number;
+  #usedBytes: number;
+  /** The thread's lowest memory usage since the last minor garbage collection. Anything above this level may be garbage. */
+  #lowestBytesSinceYoungGc: number;
+  #lowestBytesSinceFullGc: number;
   #nextFullGcAt = -Infinity;
   #lastRoutineGcAt: number;
   #idleSince: number;
   #lastBusyAt: number;
-  #recentBytes = 0;
+  #recentlyAllocatedBytes = 0;
   /** What the thread has allocated in busy times since the heap was last shrunk. */
-  #workBytes = 0;
+  #allocatedBytesSinceShrink = 0;
 
   constructor(
     private readonly options: GcSchedulerOptions,
     private readonly dependencies: GcSchedulerDependencies,
   ) {
     const bytes = totalBytes(dependencies.measure());
-    this.#bytes = bytes;
-    this.#youngFloor = bytes;
-    this.#fullFloor = bytes;
+    this.#usedBytes = bytes;
+    this.#lowestBytesSinceYoungGc = bytes;
+    this.#lowestBytesSinceFullGc = bytes;
     const now = dependencies.clock.now();
     this.#lastRoutineGcAt = now;
     this.#idleSince = now;
@@ -108,12 +102,12 @@ export class GcScheduler {
   /** Checks the heap periodically, until the thread exits. */
   start(): void {
     const { clock } = this.dependencies;
-    const next = (): void => {
+    const checkAndReschedule = (): void => {
       this.check();
       this.start();
     };
-    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max) setAlignedTimer(clock, CHECK_INTERVAL_MS.max, next);
-    else clock.setTimer(this.#checkIntervalMs, next);
+    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max) setAlignedTimer(clock, CHECK_INTERVAL_MS.max, checkAndReschedule);
+    else clock.setTimer(this.#checkIntervalMs, checkAndReschedule);
   }
 
   /**
@@ -122,12 +116,12 @@ export class GcScheduler {
    */
   check(): void {
     const usage = this.dependencies.measure();
-    const change = totalBytes(usage) - this.#bytes;
-    this.#bytes = totalBytes(usage);
-    this.#adjustCheckInterval(Math.abs(change));
-    const isSmall = usage.objectBytes <= SHRINKABLE_BYTES_MAX;
-    const shouldShrink = this.#isIdleAfterWork(change) && isSmall;
-    const isRoutineGcDue = this.#hasOldGarbage() && isSmall;
+    const growthBytes = totalBytes(usage) - this.#usedBytes;
+    this.#usedBytes = totalBytes(usage);
+    this.#adjustCheckInterval(Math.abs(growthBytes));
+    const isHeapSmall = usage.objectBytes <= SHRINKABLE_BYTES_MAX;
+    const shouldShrink = this.#isIdleAfterWork(growthBytes) && isHeapSmall;
+    const isRoutineGcDue = this.#hasOldGarbage() && isHeapSmall;
     if (isRoutineGcDue) this.#lastRoutineGcAt = this.dependencies.clock.now();
     if (shouldShrink) this.#collect("shrink");
     else if (isRoutineGcDue && !this.dependencies.hasCollectedAll()) this.#collect("all");
@@ -135,73 +129,69 @@ export class GcScheduler {
     this.dependencies.onChecked?.();
   }
 
-  #adjustCheckInterval(change: number): void {
+  #adjustCheckInterval(changedBytes: number): void {
     const { garbageBytes } = this.options;
-    const safeMs = Math.min(
+    const safeIntervalMs = Math.min(
       CHECK_INTERVAL_MS.max,
       Math.max(CHECK_INTERVAL_MS.usual, this.#toleratedGarbageBytes() / GROWTH_BYTES_PER_MS_MAX),
     );
-    if (change > garbageBytes / 8)
+    if (changedBytes > garbageBytes / 8)
       this.#checkIntervalMs = Math.max(CHECK_INTERVAL_MS.min, this.#checkIntervalMs / 4);
-    else if (change < garbageBytes / 32) this.#checkIntervalMs *= 2;
-    this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeMs);
+    else if (changedBytes < garbageBytes / 32) this.#checkIntervalMs *= 2;
+    this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeIntervalMs);
   }
 
-  /**
-   * Returns how much garbage is tolerated now. Collections cost time, and objects that survive two young ones
-   * need a full one. So garbage may use a part of the headroom.
-   */
+  /** Returns how many bytes of garbage are tolerated now. Garbage collections cost time, and objects that survive two minor collections need a full collection. So garbage may fill a third of the process's memory headroom. */
   #toleratedGarbageBytes(): number {
     return Math.max(this.options.garbageBytes, this.dependencies.headroomBytes() / 3);
   }
 
   #hasOldGarbage(): boolean {
     return (
-      this.#bytes - this.#fullFloor > IDLE_BYTES &&
-      this.dependencies.clock.now() - this.#lastRoutineGcAt >= ROUTINE_MS
+      this.#usedBytes - this.#lowestBytesSinceFullGc > IDLE_ALLOCATION_BYTES_MAX &&
+      this.dependencies.clock.now() - this.#lastRoutineGcAt >= ROUTINE_GC_INTERVAL_MS
     );
   }
 
   #collectGarbage(): void {
     const { clock, headroomBytes } = this.dependencies;
     const toleratedBytes = this.#toleratedGarbageBytes();
-    this.#youngFloor = Math.min(this.#youngFloor, this.#bytes); // V8 collects too
-    if (this.#bytes - this.#youngFloor > toleratedBytes) this.#collect("young");
-    this.#fullFloor = Math.min(this.#fullFloor, this.#bytes);
+    this.#lowestBytesSinceYoungGc = Math.min(this.#lowestBytesSinceYoungGc, this.#usedBytes); // V8 may have collected garbage on its own
+    if (this.#usedBytes - this.#lowestBytesSinceYoungGc > toleratedBytes) this.#collect("young");
+    this.#lowestBytesSinceFullGc = Math.min(this.#lowestBytesSinceFullGc, this.#usedBytes);
     const mayRunFullGc = clock.now() >= this.#nextFullGcAt || headroomBytes() < -this.options.garbageBytes;
-    if (this.#youngFloor - this.#fullFloor > toleratedBytes && mayRunFullGc) this.#collect("all");
+    if (this.#lowestBytesSinceYoungGc - this.#lowestBytesSinceFullGc > toleratedBytes && mayRunFullGc) this.#collect("all");
   }
 
-  #collect(collection: GcKind): void {
+  #collect(gcKind: GcKind): void {
     const { clock, collect, measure } = this.dependencies;
     const startedAt = clock.now();
-    collect(collection);
-    this.#bytes = totalBytes(measure());
-    this.#youngFloor = this.#bytes;
-    if (collection === "young") return;
-    this.#fullFloor = this.#bytes;
+    collect(gcKind);
+    this.#usedBytes = totalBytes(measure());
+    this.#lowestBytesSinceYoungGc = this.#usedBytes;
+    if (gcKind === "young") return;
+    this.#lowestBytesSinceFullGc = this.#usedBytes;
     this.#lastRoutineGcAt = startedAt;
     this.dependencies.hasCollectedAll(); // the next call must not report this collection
-    if (collection === "shrink") this.#workBytes = 0;
+    if (gcKind === "shrink") this.#allocatedBytesSinceShrink = 0;
     this.#nextFullGcAt = startedAt + (clock.now() - startedAt) / FULL_GC_TIME_FRACTION_MAX;
   }
 
-  #isIdleAfterWork(change: number): boolean {
+  #isIdleAfterWork(growthBytes: number): boolean {
     const now = this.dependencies.clock.now();
-    // A shrinking heap means that V8 has collected. That is no work, but it hides what was allocated before,
-    // so the idle period restarts.
-    if (change < 0) this.#idleSince = now;
-    else this.#recentBytes += change;
-    if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
-    const isIdle = this.#recentBytes <= IDLE_BYTES;
+    // If the heap got smaller, V8 has collected garbage. The collection hides how much the thread allocated since the last check, so the idle period restarts.
+    if (growthBytes < 0) this.#idleSince = now;
+    else this.#recentlyAllocatedBytes += growthBytes;
+    if (this.#recentlyAllocatedBytes <= IDLE_ALLOCATION_BYTES_MAX && now - this.#idleSince < IDLE_MS) return false;
+    const isIdle = this.#recentlyAllocatedBytes <= IDLE_ALLOCATION_BYTES_MAX;
     if (!isIdle) {
-      this.#workBytes += this.#recentBytes;
+      this.#allocatedBytesSinceShrink += this.#recentlyAllocatedBytes;
       this.#lastBusyAt = now;
     }
-    this.#recentBytes = 0;
+    this.#recentlyAllocatedBytes = 0;
     this.#idleSince = now;
-    if (!isIdle || this.#workBytes < WORK_BYTES) return false;
-    // Shrinking also drops compiled code, which the next load would have to make again.
+    if (!isIdle || this.#allocatedBytesSinceShrink < ALLOCATED_BYTES_BEFORE_SHRINK) return false;
+    // Shrinking the heap also drops compiled code, which V8 must compile again when the load returns. So wait first.
     return now - this.#lastBusyAt >= (this.options.shrinkAfterMs ?? IDLE_MS);
   }
 }

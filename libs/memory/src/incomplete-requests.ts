@@ -9,30 +9,27 @@ export interface IncompleteRequestsOptions {
   readonly bytesMax: number;
   /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
   readonly timeoutMs: number;
-  /** Is notified of the bytes that arrive. */
+  /** The memory pressure monitor, which is notified of the request bytes that arrive. */
   readonly memory?: MemoryPressure;
 }
 
-/** A request whose client has sent only a part. */
+/** A request that the server has received only in part. */
 export interface IncompleteRequest {
-  /** The client's host. It must not change. */
+  /** The client's host. The value must not change while the request is tracked. */
   readonly host?: string | undefined;
   /** Refuses the request. It must not be tracked again afterwards. */
   giveUp(reason: "too-late" | "too-many"): void;
 }
 
-/**
- * The least progress per timeout. A large request over a slow network may take longer than the timeout, as
- * long as this many bytes arrive within each.
- */
+/** The minimum number of bytes that must arrive in each timeout period. A large request over a slow network may take longer than the timeout in total, as long as it keeps up this rate. */
 export const PROGRESS_BYTES = 64 * 1024;
 
-/** A request with this multiple of the average size counts as well ahead of the others. */
-const AHEAD_FACTOR = 1.25;
+/** A request counts as well ahead of its host's other requests if it has received this multiple of their average bytes. */
+const AHEAD_OF_AVERAGE_FACTOR = 1.25;
 /** A request counts as still growing if it has made progress within this time. */
-const GROWING_MS = 1000;
+const RECENT_PROGRESS_MS = 1000;
 
-interface Progress {
+interface RequestProgress {
   readonly bytes: number;
   /** When the request last grew by {@link PROGRESS_BYTES}. */
   readonly progressedAt: Instant;
@@ -47,7 +44,7 @@ export const INCOMPLETE_REQUEST_DEFAULTS: IncompleteRequestsOptions = {
 /** The incomplete requests of one host. */
 interface HostRequests {
   /** The requests, ordered by the time of their last progress, oldest first. */
-  readonly requests: Map<IncompleteRequest, Progress>;
+  readonly requests: Map<IncompleteRequest, RequestProgress>;
   bytes: number;
 }
 
@@ -59,7 +56,7 @@ interface HostRequests {
 export class IncompleteRequests {
   readonly #hosts = new Map<string | undefined, HostRequests>();
   /** The requests of all hosts, ordered by the time of their last progress. */
-  readonly #requests = new Map<IncompleteRequest, Progress>();
+  readonly #requests = new Map<IncompleteRequest, RequestProgress>();
   #bytes = 0;
   #bytesMax: number;
   #timer: Timer | undefined;
@@ -83,21 +80,21 @@ export class IncompleteRequests {
    * @param bytes The total size that has arrived so far.
    */
   track(request: IncompleteRequest, bytes: number): void {
-    const host = this.#hosts.getOrInsertComputed(request.host, () => ({ requests: new Map(), bytes: 0 }));
+    const hostRequests = this.#hosts.getOrInsertComputed(request.host, () => ({ requests: new Map(), bytes: 0 }));
     const previous = this.#requests.get(request);
     const addedBytes = bytes - (previous?.bytes ?? 0);
     this.#bytes += addedBytes;
-    host.bytes += addedBytes;
-    const lacksProgress = previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
-    const progress = lacksProgress
+    hostRequests.bytes += addedBytes;
+    const isBelowMinimumProgress = previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
+    const progress = isBelowMinimumProgress
       ? { ...previous, bytes }
       : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
-    for (const requests of [this.#requests, host.requests]) {
-      if (!lacksProgress) requests.delete(request);
+    for (const requests of [this.#requests, hostRequests.requests]) {
+      if (!isBelowMinimumProgress) requests.delete(request);
       requests.set(request, progress);
     }
     this.options.memory?.recordAllocation(addedBytes);
-    while (this.#bytes > this.#bytesMax) this.#giveUp(this.#pickVictim(), "too-many");
+    while (this.#bytes > this.#bytesMax) this.#refuseRequest(this.#pickVictim(), "too-many");
     this.#timer ??= this.#startTimer();
   }
 
@@ -116,22 +113,19 @@ export class IncompleteRequests {
     this.#timer = undefined;
   }
 
-  /**
-   * Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood
-   * would let none finish.
-   */
+  /** Picks the request to refuse when the memory limit is exceeded. Requests that are well ahead of the average and still growing are spared. Otherwise no request could finish during a flood of requests. */
   #pickVictim(): IncompleteRequest {
     const host = [...this.#hosts.values()].reduce((largest, other) =>
       other.bytes > largest.bytes ? other : largest,
     );
-    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.requests.size);
+    const aheadThresholdBytes = Math.max(PROGRESS_BYTES, (AHEAD_OF_AVERAGE_FACTOR * host.bytes) / host.requests.size);
     const now = this.clock.now();
-    for (const [request, { bytes, progressedAt: since }] of host.requests)
-      if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
+    for (const [request, { bytes, progressedAt }] of host.requests)
+      if (bytes <= aheadThresholdBytes || now - progressedAt > RECENT_PROGRESS_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }
 
-  #giveUp(request: IncompleteRequest, reason: "too-late" | "too-many"): void {
+  #refuseRequest(request: IncompleteRequest, reason: "too-late" | "too-many"): void {
     this.release(request);
     this.limitReached?.(reason === "too-late" ? "body-time" : "incomplete-requests");
     request.giveUp(reason);
@@ -143,9 +137,9 @@ export class IncompleteRequests {
     return this.clock.setTimer(
       Math.max(0, oldest.progressedAt + this.options.timeoutMs - this.clock.now()),
       () => {
-        const [next] = this.#requests;
-        if (next !== undefined && this.clock.now() - next[1].progressedAt >= this.options.timeoutMs)
-          this.#giveUp(next[0], "too-late");
+        const [oldestEntry] = this.#requests;
+        if (oldestEntry !== undefined && this.clock.now() - oldestEntry[1].progressedAt >= this.options.timeoutMs)
+          this.#refuseRequest(oldestEntry[0], "too-late");
         this.#timer = this.#startTimer();
       },
     );

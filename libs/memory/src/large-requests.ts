@@ -9,16 +9,16 @@ import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
  */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
-/** A request whose size is known, and whose client waits for the permission to send the rest. */
+/** A large request whose size is known. Flow control makes its client wait for permission to send the remaining bytes. */
 export interface LargeRequest {
   /** True until the whole request has arrived. */
   readonly isIncomplete: boolean;
-  /** Lets the client send the rest. */
+  /** Lets the client send the remaining bytes of the request. */
   admit(bytes: number): void;
   giveUp(reason: "too-many"): void;
 }
 
-interface Admission {
+interface AdmittedRequest {
   readonly bytes: number;
   readonly since: Instant;
 }
@@ -27,31 +27,24 @@ interface Admission {
  * The limit on the total size of admitted requests under memory pressure. It is small enough for the write
  * queue to hold them all.
  */
-const PRESSURE_BYTES_MAX = 3 * 1024 * 1024;
+const ADMITTED_BYTES_MAX_UNDER_PRESSURE = 3 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 500;
-/**
- * An admitted request that hasn't fully arrived after this time stops counting against the limit, so that a
- * slow client blocks no other. It may still arrive.
- */
+/** An admitted request that hasn't fully arrived after this time stops counting against the limit on admitted bytes, so that a slow client doesn't block other clients. The request isn't refused, and may still complete. */
 const ARRIVAL_TIMEOUT_MS = 2000;
 /** A request that has waited for this long is refused. */
 const WAIT_MS_MAX = 20_000;
 /** The delay after which the client of a refused request should retry. */
 export const RETRY_AFTER_MS = 1000;
 
-/**
- * Admission control for large requests: clients may send them only as fast as earlier ones complete. If all
- * sent at once, a small memory would fill with half-received requests, and the gateway would spend its time
- * reading what it has to refuse.
- */
+/** Admission control for large requests: clients may send them only as fast as earlier large requests complete. If all clients sent at once, half-received requests would fill the memory of a small gateway. The gateway would then spend its time reading requests that it has to refuse. */
 export class LargeRequests {
   readonly #queue = new FairQueue<LargeRequest>();
   readonly #waiting = new Map<
     LargeRequest,
     { readonly ticket: Ticket<LargeRequest>; readonly since: Instant }
   >();
-  readonly #admitted = new Map<LargeRequest, Admission>();
-  #bytes = 0;
+  readonly #admitted = new Map<LargeRequest, AdmittedRequest>();
+  #admittedBytes = 0;
   #timer: Timer | undefined;
 
   /** @param bytesMax The limit on the total size of the admitted requests. A single request may exceed it. */
@@ -63,29 +56,29 @@ export class LargeRequests {
 
   enqueue(request: LargeRequest, bytes: number, flow: FlowKey): void {
     this.#waiting.set(request, { ticket: this.#queue.push(flow, request, bytes), since: this.clock.now() });
-    this.#admit();
+    this.#admitWaitingRequests();
   }
 
   /** Removes a request, because it has got its response or its client has disconnected. Idempotent. */
   release(request: LargeRequest): void {
     this.#dequeue(request);
-    this.#bytes -= this.#admitted.get(request)?.bytes ?? 0;
+    this.#admittedBytes -= this.#admitted.get(request)?.bytes ?? 0;
     this.#admitted.delete(request);
-    this.#admit();
+    this.#admitWaitingRequests();
   }
 
-  #admit(): void {
-    const bytesMax = this.memory.isUnderPressure ? PRESSURE_BYTES_MAX : this.bytesMax;
+  #admitWaitingRequests(): void {
+    const bytesMax = this.memory.isUnderPressure ? ADMITTED_BYTES_MAX_UNDER_PRESSURE : this.bytesMax;
     for (let ticket = this.#queue.next; ticket !== undefined; ticket = this.#queue.next) {
       const { item: request, cost: bytes } = ticket;
-      if (this.#bytes > 0 && this.#bytes + bytes > bytesMax) break;
+      if (this.#admittedBytes > 0 && this.#admittedBytes + bytes > bytesMax) break;
       this.#queue.take(ticket);
       this.#waiting.delete(request);
       this.#admitted.set(request, { bytes, since: this.clock.now() });
-      this.#bytes += bytes;
+      this.#admittedBytes += bytes;
       request.admit(bytes);
     }
-    if (this.#waiting.size > 0) this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#check());
+    if (this.#waiting.size > 0) this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkTimeouts());
   }
 
   #dequeue(request: LargeRequest): void {
@@ -94,7 +87,7 @@ export class LargeRequests {
     this.#waiting.delete(request);
   }
 
-  #check(): void {
+  #checkTimeouts(): void {
     this.#timer = undefined;
     const now = this.clock.now();
     for (const [request, { since }] of this.#admitted)
@@ -104,6 +97,6 @@ export class LargeRequests {
       this.#dequeue(request);
       request.giveUp("too-many");
     }
-    this.#admit();
+    this.#admitWaitingRequests();
   }
 }

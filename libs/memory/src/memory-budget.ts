@@ -7,18 +7,15 @@ const MIB = 1024 * KIB;
  * The baseline memory of a warmed-up member and its broker, for code and long-lived objects. Only the rest of
  * the limit can be divided.
  */
-const FIXED_BYTES = 176 * MIB;
+const BASELINE_BYTES = 176 * MIB;
 
-/**
- * The smallest memory for which sizes are computed. A container below the minimum limit gets smaller sizes,
- * down to those for this much.
- */
-const SIZED_BYTES_MIN = 256 * MIB;
+/** The minimum memory size from which the budgets are computed. A container with less memory than the minimum memory limit gets smaller budgets, but never smaller than the budgets for this size. */
+const BUDGET_BASIS_BYTES_MIN = 256 * MIB;
 
-/** The peak memory of one lease, which it reaches while a new leader loads it. */
+/** The peak memory usage of one lease. The peak occurs while a new leader loads the leases. */
 const LEASE_BYTES = 768;
 
-/** From this limit on, nothing is made slower to save memory. */
+/** With a memory limit of at least this size, the process never trades speed for lower memory usage. */
 export const AMPLE_BYTES = 2048 * MIB;
 
 /** The budget for the cache of current key-values, which uses the memory that nothing else needs. */
@@ -61,31 +58,22 @@ export interface MemoryBudget {
   readonly eventWindowBytes: number;
 
   readonly uncommittedBytes: number;
-  /** The entries in flight to one follower. */
+  /** The maximum size of the Raft entries in flight to one follower. */
   readonly inflightBytes: number;
-  /** The requests of one kind that are queued in the gateway. */
+  /** The maximum total size of the queued requests of one kind in the gateway. */
   readonly queueBytes: number;
-  /** Requests that have arrived only in part, at all ports. */
+  /** The maximum total size of partly received requests, across all listening ports. */
   readonly incompleteBytes: number;
-  /**
-   * The large requests that clients may be sending at the same time. Further ones wait. `undefined` means no
-   * limit, which saves a round trip.
-   */
+  /** The maximum total size of the large requests that clients may be sending at the same time. Further large requests wait. `undefined` means no limit, which saves a round trip. */
   readonly largeRequestBytes: number | undefined;
   readonly largeResponseBytes: number;
-  /** The changes that the applier collects before it writes them. An entry with more is written in steps. */
+  /** How many bytes of changes the applier collects before it writes them. A log entry with more changes is written in several steps. */
   readonly applyStepBytes: number;
-  /**
-   * The key-values that the applier reads for the responses of one batch. Further ones are read while they
-   * are sent.
-   */
+  /** How many bytes of key-values the applier reads for the responses of one apply batch. Further key-values are read while their response is being sent. */
   readonly applyResponseBytes: number;
-  /**
-   * The largest response that is buffered in full: by the gateway to send it over NATS or as JSON, and by the
-   * applier to sort it in one pass.
-   */
+  /** The maximum size of a response that is buffered in full. The gateway buffers a response to send it over NATS or as JSON, and the applier buffers a response to sort it in one pass. */
   readonly wholeResponseBytes: number;
-  /** Events that wait for the client of one watch stream. */
+  /** The maximum size of the events that are buffered for the client of one watch stream. */
   readonly watchStreamBytes: number;
   /**
    * The event buffers of all watch streams together. A new stream gets this, divided by the number of
@@ -94,10 +82,10 @@ export interface MemoryBudget {
   readonly watchWindowsBytes: number;
   /** The buffered chunks of all running snapshot transfers and backups together. */
   readonly transferBytes: number;
-  /** Rows that a gateway sorts in memory for a client's snapshot. It converts one snapshot at a time. */
+  /** How many bytes of rows a gateway sorts in memory while it converts a snapshot for a client. A gateway converts one snapshot at a time. */
   readonly sortBytes: number;
   readonly connections: number;
-  /** Watchers and open streams. See `ClientMemory`. */
+  /** The memory for clients' watchers and open gRPC streams. See `ClientMemory`. */
   readonly clientBytes: number;
   /** How many leases a leader can hold. */
   readonly leases: number;
@@ -119,10 +107,7 @@ export interface MemoryBudget {
   /** The number of `malloc` arenas. `undefined` means one for each thread, which is faster. */
   readonly arenas: number | undefined;
 
-  /**
-   * By how much the broker's heap may grow between two collections, in percent. So the broker's memory
-   * follows its number of connections.
-   */
+  /** By how much the NATS broker's heap may grow between two garbage collections, in percent. Because the limit is relative, the broker's memory usage follows its number of connections. */
   readonly brokerGrowthPercent: number;
   /**
    * The broker's soft memory limit. Near it, the broker collects garbage continuously. It can't be changed
@@ -135,9 +120,7 @@ export interface MemoryBudget {
 }
 
 /**
- * Divides the memory limit of a member into budgets. Memtables and the minimum sizes of the caches fill under
- * any load, and take less than half. Queues and responses are overcommitted, because they are never all full
- * at once, and `pressureBytes` keeps them within the rest. From 2 GiB on, only the caches grow.
+ * Divides the memory limit of a member into budgets. The memtables and the minimum cache sizes fill up under any load, and together take less than half of the memory. The budgets for queues and responses are overcommitted, because they are never all full at once. Backpressure from `pressureBytes` on keeps them within the remaining memory. Above a limit of 2 GiB, only the caches grow.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -145,63 +128,60 @@ export function memoryBudget(
   configuredLimit: number | undefined,
   limit = resolveMemoryLimit(configuredLimit),
 ): MemoryBudget {
-  const bytes = Math.max(SIZED_BYTES_MIN, limit.availableBytes ?? limit.bytes);
-  const divisibleBytes = bytes - FIXED_BYTES;
-  const portion = (divisor: number, min: number, max: number): number =>
+  const totalBytes = Math.max(BUDGET_BASIS_BYTES_MIN, limit.availableBytes ?? limit.bytes);
+  const divisibleBytes = totalBytes - BASELINE_BYTES;
+  const clampedShare = (divisor: number, min: number, max: number): number =>
     Math.min(max, Math.max(min, Math.floor(divisibleBytes / divisor / KIB) * KIB));
-  const largeResponseBytes = portion(3.5, 24 * MIB, 512 * MIB);
-  const pressureBytes = bytes - portion(2.4, 44 * MIB, 1024 * MIB);
+  const largeResponseBytes = clampedShare(3.5, 24 * MIB, 512 * MIB);
+  const pressureBytes = totalBytes - clampedShare(2.4, 44 * MIB, 1024 * MIB);
   return {
     limit,
     pressureBytes,
-    criticalBytes: bytes - portion(4, 24 * MIB, 512 * MIB),
+    criticalBytes: totalBytes - clampedShare(4, 24 * MIB, 512 * MIB),
 
-    stateMemtableBytes: portion(7, 12 * MIB, 384 * MIB),
-    blockCacheBytes: portion(12, 6 * MIB, 8192 * MIB),
-    logMemtableBytes: portion(24, 6 * MIB, 32 * MIB),
-    logCacheBytes: portion(100, MIB, 8 * MIB),
-    entryCacheBytes: portion(40, 2 * MIB, 16 * MIB),
+    stateMemtableBytes: clampedShare(7, 12 * MIB, 384 * MIB),
+    blockCacheBytes: clampedShare(12, 6 * MIB, 8192 * MIB),
+    logMemtableBytes: clampedShare(24, 6 * MIB, 32 * MIB),
+    logCacheBytes: clampedShare(100, MIB, 8 * MIB),
+    entryCacheBytes: clampedShare(40, 2 * MIB, 16 * MIB),
     keyValueCache: {
-      bytesMin: portion(12, 4 * MIB, 32 * MIB),
-      bytesMax: portion(2, 4 * MIB, 7168 * MIB),
+      bytesMin: clampedShare(12, 4 * MIB, 32 * MIB),
+      bytesMax: clampedShare(2, 4 * MIB, 7168 * MIB),
       freeBytes: Math.floor(pressureBytes / 3),
     },
-    keptResponseBytes: portion(16, 0, 32 * MIB),
-    eventWindowBytes: portion(40, 2 * MIB, 32 * MIB),
+    keptResponseBytes: clampedShare(16, 0, 32 * MIB),
+    eventWindowBytes: clampedShare(40, 2 * MIB, 32 * MIB),
 
-    uncommittedBytes: portion(16, 8 * MIB, 32 * MIB),
-    inflightBytes: portion(50, 2 * MIB, 8 * MIB),
-    queueBytes: portion(6, 12 * MIB, 128 * MIB),
-    incompleteBytes: portion(7, 20 * MIB, 256 * MIB),
-    largeRequestBytes: bytes < AMPLE_BYTES ? portion(24, 4 * MIB, 32 * MIB) : undefined,
+    uncommittedBytes: clampedShare(16, 8 * MIB, 32 * MIB),
+    inflightBytes: clampedShare(50, 2 * MIB, 8 * MIB),
+    queueBytes: clampedShare(6, 12 * MIB, 128 * MIB),
+    incompleteBytes: clampedShare(7, 20 * MIB, 256 * MIB),
+    largeRequestBytes: totalBytes < AMPLE_BYTES ? clampedShare(24, 4 * MIB, 32 * MIB) : undefined,
     largeResponseBytes,
-    applyStepBytes: portion(48, 4 * MIB, 256 * MIB),
+    applyStepBytes: clampedShare(48, 4 * MIB, 256 * MIB),
     applyResponseBytes: 2 * MIB,
-    wholeResponseBytes: portion(7, 16 * MIB, 2048 * MIB),
-    watchStreamBytes: portion(1024, 128 * KIB, MIB),
-    watchWindowsBytes: portion(48, 2 * MIB, Infinity),
-    transferBytes: portion(56, 3.5 * MIB, 24 * MIB),
-    sortBytes: portion(40, 2 * MIB, 16 * MIB),
+    wholeResponseBytes: clampedShare(7, 16 * MIB, 2048 * MIB),
+    watchStreamBytes: clampedShare(1024, 128 * KIB, MIB),
+    watchWindowsBytes: clampedShare(48, 2 * MIB, Infinity),
+    transferBytes: clampedShare(56, 3.5 * MIB, 24 * MIB),
+    sortBytes: clampedShare(40, 2 * MIB, 16 * MIB),
     connections: Math.min(50_000, Math.floor(divisibleBytes / (36 * KIB))),
-    clientBytes: portion(2.5, 0, Infinity),
+    clientBytes: clampedShare(2.5, 0, Infinity),
     leases: Math.floor(divisibleBytes / 2.5 / LEASE_BYTES),
 
     youngBytes: divisibleBytes < 512 * MIB ? 4 * MIB : 8 * MIB,
-    shrinkAfterMs: bytes < AMPLE_BYTES ? 2000 : 30_000,
-    garbageBytes: portion(20, 6 * MIB, 64 * MIB),
+    shrinkAfterMs: totalBytes < AMPLE_BYTES ? 2000 : 30_000,
+    garbageBytes: clampedShare(20, 6 * MIB, 64 * MIB),
     arenas: divisibleBytes < 512 * MIB ? 2 : undefined,
-    mmapThresholdBytes: portion(100, 2 * MIB, 32 * MIB),
+    mmapThresholdBytes: clampedShare(100, 2 * MIB, 32 * MIB),
 
-    brokerGrowthPercent: bytes < AMPLE_BYTES ? 100 : 400,
-    brokerBytes: portion(1.5, 320 * MIB, Infinity),
+    brokerGrowthPercent: totalBytes < AMPLE_BYTES ? 100 : 400,
+    brokerBytes: clampedShare(1.5, 320 * MIB, Infinity),
     brokerPendingBytes: Math.min(64 * MIB, largeResponseBytes + 8 * MIB),
   };
 }
 
-/**
- * Returns the budget for all memory of the container or machine. If clients exceed it, the system may kill
- * this process.
- */
+/** Returns the budget that results from using all memory of the container or machine. If clients push the usage beyond this budget, the operating system may kill this process. */
 export function hardLimitBudget(): MemoryBudget {
   return memoryBudget(hardMemoryLimit());
 }

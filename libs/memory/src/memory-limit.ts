@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 
 const MIB = 1024 * 1024;
 
-/** The least memory in which a member and its broker work under any load. */
+/** The minimum memory in which a member and its broker work under any load. */
 export const MEMORY_LIMIT_MIN = 320 * MIB;
 /** The fraction of a machine's memory that a process uses at most, unless it is given a limit. */
 const MACHINE_FRACTION = 0.5;
@@ -20,13 +20,12 @@ export interface MemoryLimit {
 
 export interface AvailableMemory {
   readonly machineBytes: number;
-  /** Infinity: there is no container, or it has no limit. */
+  /** The container's memory limit. Infinity if there is no container, or the container has no limit. */
   readonly containerBytes: number;
 }
 
 /**
- * Returns the effective memory limit. A container that is too small is no error: its member may have run for
- * years, and must start after an upgrade.
+ * Returns the effective memory limit. A container with too little memory is not an error, because the member may have run in it for years and must still start after an upgrade.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -56,23 +55,22 @@ function availableMemory(): AvailableMemory {
 }
 
 /**
- * Returns the lowest limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's
- * `constrainedMemory` misses the limit of a pod or a slice, and takes a reservation for a limit.
+ * Returns the lowest memory limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's `constrainedMemory` isn't used, because it misses the limit of a Kubernetes pod or a systemd slice, and mistakes a memory reservation for a limit.
  *
  * @param root The directory with `proc` and `sys`.
  */
 export function containerMemory(root = "/"): number {
-  const groups = readSystemFile(join(root, "proc/self/cgroup"));
-  const v1Group = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(groups)?.[1];
+  const cgroupFileText = readSystemFile(join(root, "proc/self/cgroup"));
+  const v1Group = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(cgroupFileText)?.[1];
   const mount = join(root, "sys/fs/cgroup", v1Group === undefined ? "" : "memory");
-  const files = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
-  let lowest = Infinity;
+  const limitFileNames = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+  let lowestLimit = Infinity;
   // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist
   // inside.
-  for (let group = v1Group ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
-    for (const file of files)
-      lowest = Math.min(lowest, Number(readSystemFile(join(mount, group, file))) || Infinity);
-    if (group === "/") return lowest;
+  for (let group = v1Group ?? /^0::(\/.*)$/m.exec(cgroupFileText)?.[1] ?? "/"; ; group = dirname(group)) {
+    for (const file of limitFileNames)
+      lowestLimit = Math.min(lowestLimit, Number(readSystemFile(join(mount, group, file))) || Infinity);
+    if (group === "/") return lowestLimit;
   }
 }
 

@@ -22,11 +22,11 @@ export interface PressureGaugeDependencies {
   readonly clock: Pick<Clock, "now">;
   /** Returns the RSS of the process and its broker. */
   readonly residentBytes: () => number;
-  /** Returns the allocator's free pages to the system. */
+  /** Releases the allocator's free pages to the operating system. */
   readonly trim: () => void;
 }
 
-/** How often free pages are returned near the limit: while the process grows, and otherwise. */
+/** The interval at which the allocator's free pages are released to the operating system when the process is near its memory limit. `growing` applies while the RSS grows, and `steady` otherwise. */
 const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
 /**
@@ -49,7 +49,7 @@ export class PressureGauge {
     const { pressureBytes, criticalBytes, garbageBytes } = this.budget;
     let bytes = this.dependencies.residentBytes();
     const sinceTrimMs = this.dependencies.clock.now() - this.#trimmedAt;
-    // Without growth there is little to return, and a process may stay near its limit for days.
+    // If the RSS hasn't grown, trimming frees little. So trim less often then, because a process may stay near its limit for days.
     const hasGrown = bytes > this.#bytesAfterTrim + garbageBytes / 4;
     const trimIntervalMs = hasGrown ? TRIM_INTERVAL_MS.growing : TRIM_INTERVAL_MS.steady;
     if (bytes > pressureBytes && sinceTrimMs >= trimIntervalMs) bytes = this.#trim();
@@ -58,7 +58,7 @@ export class PressureGauge {
     this.isCritical = bytes > criticalBytes;
   }
 
-  /** @returns The resident bytes afterwards. */
+  /** Releases the allocator's free pages, and returns the RSS afterwards. */
   #trim(): number {
     this.dependencies.trim();
     this.#trimmedAt = this.dependencies.clock.now();

@@ -1,7 +1,7 @@
 import { size } from "@quorate/options";
 import { MEMORY_LIMIT_MIN } from "./memory-limit";
 
-/** The option of every process that serves clients. */
+/** The `--memory-limit` setting, which every process that serves clients has. */
 export const MEMORY_SETTINGS = {
   memoryLimit: {
     schema: size(MEMORY_LIMIT_MIN).optional(),

@@ -21,7 +21,7 @@ export interface MemoryBreakdown {
   readonly heaps: number;
   /** The buffers of requests, responses, entries, events and cached rows. */
   readonly buffers: number;
-  /** RocksDB's memtables and block cache, and what else native code holds. */
+  /** RocksDB's memtables and block cache, and all other memory of native code. */
   readonly databases: number;
   /** Pages of programs and libraries. The system can drop them and read them again. */
   readonly code: number;
@@ -39,10 +39,7 @@ export class ProcessMemory implements MemoryPressure {
   readonly clients: ClientMemory;
   /** The limit on partly received requests, which all ports of this process share. */
   readonly incomplete: IncompleteRequests;
-  /**
-   * Called when a client reaches one of the memory limits. The gateway of this process counts that in a
-   * metric.
-   */
+  /** Called when a client reaches one of the memory limits. The gateway of this process counts these calls in a metric. */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
   onPressure: () => void = () => undefined;
   readonly #sharedStats = new SharedMemoryStats();
@@ -73,8 +70,7 @@ export class ProcessMemory implements MemoryPressure {
       residentBytes: () => residentBytes() + this.#brokerRss(),
       trim: () => allocator.trim(),
     });
-    // By default V8 frees buffers some time after a collection, and counts them until the next one. Only a
-    // large budget can afford that.
+    // By default, V8 frees buffers some time after a garbage collection, and counts them as used until the next collection. Only a process with much memory can afford this delay.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
     this.#measure();
@@ -106,14 +102,14 @@ export class ProcessMemory implements MemoryPressure {
   }
 
   uses(): MemoryBreakdown {
-    const resident = residentBytes();
-    const code = statusBytes("self", "RssFile");
+    const rssBytes = residentBytes();
+    const code = readProcStatusBytes("self", "RssFile");
     const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
-    const allocated = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread), 0);
-    // A buffer is resident only as far as it was written.
-    const native = Math.max(0, resident - code - heaps);
-    const buffers = Math.min(allocated, native);
-    return { heaps, buffers, databases: native - buffers, code, broker: this.#brokerRss() };
+    const allocatedBufferBytes = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread), 0);
+    // Only the written pages of a buffer are resident, so the allocated bytes may exceed the resident bytes.
+    const nativeBytes = Math.max(0, rssBytes - code - heaps);
+    const buffers = Math.min(allocatedBufferBytes, nativeBytes);
+    return { heaps, buffers, databases: nativeBytes - buffers, code, broker: this.#brokerRss() };
   }
 
   #measure(): void {
@@ -132,7 +128,7 @@ export class ProcessMemory implements MemoryPressure {
     if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_POLL_MS)
       return this.#brokerBytes;
     this.#brokerMeasuredAt = now;
-    this.#brokerBytes = statusBytes(this.brokerPid, "VmRSS");
+    this.#brokerBytes = readProcStatusBytes(this.brokerPid, "VmRSS");
     return this.#brokerBytes;
   }
 }
@@ -144,7 +140,7 @@ export function processMemory(): ProcessMemory | undefined {
   return instance;
 }
 
-/** Returns the incomplete requests of this process, or new ones if it has no memory limit. */
+/** Returns this process's tracker of partly received requests, or a new tracker if the process has no memory limit. */
 export function incompleteRequests(): IncompleteRequests {
   return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
 }
@@ -172,7 +168,7 @@ export function enforceMemoryLimit(configuredLimit: number | undefined, logger?:
 }
 
 /** Reads a size from `/proc/PID/status`, in bytes. Returns 0 on systems without /proc. */
-function statusBytes(pid: number | "self", field: "RssFile" | "VmRSS"): number {
+function readProcStatusBytes(pid: number | "self", field: "RssFile" | "VmRSS"): number {
   const status = readSystemFile(`/proc/${pid}/status`);
   const offset = status.indexOf(`${field}:`);
   return offset < 0 ? 0 : 1024 * Number.parseInt(status.slice(offset + field.length + 1), 10);

@@ -4,26 +4,23 @@ export const CPU_SAMPLE_MS = 1000;
 /** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
 const BUSY_CPU_USAGE = 0.25;
 
-/**
- * Returns for how many milliseconds the process has not been busy. Measures that save memory cost speed, so
- * they wait for a quiet period.
- */
+/** Returns how many milliseconds have passed since the process was last busy. Actions that save memory slow the process down, so they wait for a quiet period. */
 export type QuietMs = () => number;
 
 /**
- * Samples the CPU usage until the process exits. The start counts as busy.
+ * Samples the CPU usage until the process exits, and returns a function that reports the time since the process was last busy. The process counts as busy at the time of this call.
  *
  * @param cpuTimeMs Returns the CPU time that all threads have used so far.
  */
 export function measureQuietTime(clock: Clock, cpuTimeMs: () => number): QuietMs {
-  let usedMs = cpuTimeMs();
-  let busyAt = clock.now();
+  let totalCpuMs = cpuTimeMs();
+  let lastBusyAt = clock.now();
   setAlignedInterval(clock, CPU_SAMPLE_MS, () => {
-    const usedBeforeMs = usedMs;
-    usedMs = cpuTimeMs();
-    if (usedMs - usedBeforeMs >= BUSY_CPU_USAGE * CPU_SAMPLE_MS) busyAt = clock.now();
+    const previousTotalCpuMs = totalCpuMs;
+    totalCpuMs = cpuTimeMs();
+    if (totalCpuMs - previousTotalCpuMs >= BUSY_CPU_USAGE * CPU_SAMPLE_MS) lastBusyAt = clock.now();
   });
-  return () => clock.now() - busyAt;
+  return () => clock.now() - lastBusyAt;
 }
 
 let processQuietMs: QuietMs | undefined;

@@ -10,7 +10,7 @@ interface SharedBudget extends GcSchedulerOptions {
   readonly statsBuffer: SharedArrayBuffer;
 }
 
-const SHARED_BUDGET = "quorate memory budget";
+const SHARED_BUDGET_KEY = "quorate memory budget";
 
 const GC_OPTIONS = {
   young: { type: "minor" },
@@ -22,16 +22,16 @@ export function shareBudget(
   { garbageBytes, shrinkAfterMs }: GcSchedulerOptions,
   stats: SharedMemoryStats,
 ): void {
-  setEnvironmentData(SHARED_BUDGET, {
+  setEnvironmentData(SHARED_BUDGET_KEY, {
     garbageBytes,
     shrinkAfterMs,
     statsBuffer: stats.memory,
   } satisfies SharedBudget);
 }
 
-/** Keeps the heap of this thread within the budget of its process, if that has one. */
+/** Starts a scheduler of garbage collections that keeps this thread's heap within the process's memory budget. Returns `undefined` if the process has no budget. */
 export function startGcScheduler(thread: ThreadName, onChecked?: () => void): GcScheduler | undefined {
-  const budget = getEnvironmentData(SHARED_BUDGET) as SharedBudget | undefined;
+  const budget = getEnvironmentData(SHARED_BUDGET_KEY) as SharedBudget | undefined;
   if (budget === undefined) return undefined;
   const stats = new SharedMemoryStats(budget.statsBuffer);
   const scheduler = new GcScheduler(budget, {
@@ -50,10 +50,7 @@ export function startGcScheduler(thread: ThreadName, onChecked?: () => void): Gc
   return scheduler;
 }
 
-/**
- * Returns a function that says whether there was a full collection since its last call. V8 puts a new symbol
- * among the old objects, so only a full collection clears a weak reference to it.
- */
+/** Returns a function that reports whether a full garbage collection has run since its last call. V8 allocates a new symbol in the old generation, so only a full collection clears a weak reference to the symbol. */
 export function fullCollectionProbe(): () => boolean {
   let reference = new WeakRef(Symbol());
   return () => {
@@ -63,19 +60,18 @@ export function fullCollectionProbe(): () => boolean {
   };
 }
 
-type Collector = (options?: (typeof GC_OPTIONS)[GcKind]) => void;
+type GcFunction = (options?: (typeof GC_OPTIONS)[GcKind]) => void;
 
-let collector = (globalThis as { gc?: Collector }).gc;
+let gcFunction = (globalThis as { gc?: GcFunction }).gc;
 
-function collect(collection: GcKind): void {
-  if (collector === undefined) {
-    // The flag is reset at once, because V8 refuses precompiled modules while a flag is changed. If another
-    // thread resets it too early, the next call tries again.
+function collect(gcKind: GcKind): void {
+  if (gcFunction === undefined) {
+    // `--expose-gc` is reset at once, because V8 refuses precompiled modules while a flag is changed. Another thread may reset the flag before this thread has got the `gc` function. The next call then tries again to get it.
     setFlagsFromString("--expose-gc");
-    collector = runInNewContext("globalThis.gc") as Collector | undefined;
+    gcFunction = runInNewContext("globalThis.gc") as GcFunction | undefined;
     setFlagsFromString("--no-expose-gc");
   }
-  const options = GC_OPTIONS[collection];
-  if (options === undefined) collector?.();
-  else collector?.(options);
+  const options = GC_OPTIONS[gcKind];
+  if (options === undefined) gcFunction?.();
+  else gcFunction?.(options);
 }

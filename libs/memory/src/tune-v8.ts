@@ -12,7 +12,7 @@ import { quietTimeOfProcess } from "./quiet-time";
  */
 const LOW_MEMORY_TURBOFAN_THRESHOLD = 20_000;
 /** V8's memory reducer starts no sooner than this after the start of the process. */
-const REDUCER_DELAY_MS = 8000;
+const MEMORY_REDUCER_START_DELAY_MS = 8000;
 /** The longest delay that fits into a V8 flag: about 25 days. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
@@ -45,9 +45,8 @@ export function tuneV8(memoryLimit: number | undefined): void {
  * code about every two minutes.
  */
 function stopMemoryReducer(): void {
-  if (performance.now() < REDUCER_DELAY_MS) return setFlagsFromString("--memory-reducer-gc-count=0");
-  // The reducer may have begun a collection, and V8 would abort at a lower count. So only its next rounds are
-  // postponed.
+  if (performance.now() < MEMORY_REDUCER_START_DELAY_MS) return setFlagsFromString("--memory-reducer-gc-count=0");
+  // V8's memory reducer may already have begun a collection, and V8 would abort if `--memory-reducer-gc-count` were lowered then. So the reducer's next runs are postponed instead.
   for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
     setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
 }

@@ -9,24 +9,24 @@ export interface Advice {
 }
 
 /** More voters make every write slower, with little gain in safety. etcd gives the same advice. */
-const VOTERS_MAX = 7;
+const ADVISED_VOTERS_MAX = 7;
 
 /**
  * Warns of an even or a very large number of voters.
  *
- * @param voters The number of members, without learners.
+ * @param voterCount The number of members, without learners.
  */
-export function voterCountAdvice(voters: number, hasWitness = false): Advice | undefined {
-  const faultTolerance = toleratedFailures(voters, voters);
-  if (voters > 1 && voters % 2 === 0 && !hasWitness)
+export function voterCountAdvice(voterCount: number, hasWitness = false): Advice | undefined {
+  const faultTolerance = toleratedFailures(voterCount, voterCount);
+  if (voterCount > 1 && voterCount % 2 === 0 && !hasWitness)
     return {
-      text: `${voters} voters survive the loss of ${faultTolerance}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and the extra voter is one more that may break`,
-      remedy: `Run ${voters - 1} or ${voters + 1}.`,
+      text: `${voterCount} voters survive the loss of ${faultTolerance}, as ${voterCount - 1} do: a majority is ${majorityOf(voterCount)}, and the extra voter is one more that may break`,
+      remedy: `Run ${voterCount - 1} or ${voterCount + 1}.`,
     };
-  if (voters > VOTERS_MAX)
+  if (voterCount > ADVISED_VOTERS_MAX)
     return {
-      text: `${voters} voters: each write waits for ${majorityOf(voters)} disks, and the leader sends everything ${voters - 1} times`,
-      remedy: `Run 5, or ${VOTERS_MAX}; let others be learners, or gateways.`,
+      text: `${voterCount} voters: each write waits for ${majorityOf(voterCount)} disks, and the leader sends everything ${voterCount - 1} times`,
+      remedy: `Run 5, or ${ADVISED_VOTERS_MAX}; let others be learners, or gateways.`,
     };
   return undefined;
 }
@@ -34,12 +34,12 @@ export function voterCountAdvice(voters: number, hasWitness = false): Advice | u
 /**
  * Warns if several voters depend on a single broker.
  *
- * @param brokers The number of brokers that work independently of each other.
+ * @param brokerCount The number of brokers that work independently of each other.
  */
-export function brokerCountAdvice(voters: number, brokers: number): Advice | undefined {
-  if (voters < 2 || brokers > 1) return undefined;
+export function brokerCountAdvice(voterCount: number, brokerCount: number): Advice | undefined {
+  if (voterCount < 2 || brokerCount > 1) return undefined;
   return {
-    text: `${voters} voters meet at a single broker: when it is down, or its machine, nothing is agreed on, however many of them run`,
+    text: `${voterCount} voters meet at a single broker: when it is down, or its machine, nothing is agreed on, however many of them run`,
     remedy: "Run a cluster of three brokers, or one beside each member (quorate member does that by itself).",
   };
 }

@@ -10,7 +10,7 @@ const HASH_LENGTH = 16;
  */
 export function clusterNameFromToken(token: string): string {
   if (new RegExp(`^[A-Za-z0-9_-]{1,${NAME_LENGTH_MAX}}$`).test(token)) return token;
-  const readable = token.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, NAME_LENGTH_MAX - HASH_LENGTH - 1);
+  const readablePart = token.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, NAME_LENGTH_MAX - HASH_LENGTH - 1);
   const hash = createHash("sha256").update(token).digest("hex").slice(0, HASH_LENGTH);
-  return `${/[A-Za-z0-9]/.test(readable) ? readable : "cluster"}-${hash}`;
+  return `${/[A-Za-z0-9]/.test(readablePart) ? readablePart : "cluster"}-${hash}`;
 }

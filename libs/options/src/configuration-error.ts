@@ -2,7 +2,7 @@ import { hideCredentials, hideQuotedCredentials } from "@quorate/base";
 
 /** One option with an invalid value. */
 export interface ConfigurationProblem {
-  /** The flag or variable: `--port` or `QUORATE_PORT`. Empty for a rule between options. */
+  /** The flag or environment variable, such as `--port` or `QUORATE_PORT`. Empty if the problem is an invalid combination of options. */
   readonly source: string;
   /** The value as text; `undefined` if it is missing or a secret. */
   readonly given: string | undefined;
@@ -15,7 +15,7 @@ export interface ConfigurationProblem {
   readonly isTransient?: boolean;
 }
 
-/** A violated rule between options: its message, alone or together with `isTransient`. */
+/** An invalid combination of options: either just the error message, or the message (`allowed`) with the flag `isTransient`. */
 export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "isTransient">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
@@ -29,10 +29,7 @@ export class ConfigurationError extends Error {
     );
   }
 
-  /**
-   * 64 if all problems are transient, and otherwise 2. The systemd units restart a process after 64, but not
-   * after 2.
-   */
+  /** The process's exit code: 64 if all problems are transient, and otherwise 2. Quorate's systemd units restart a process after exit code 64, but not after 2. */
   get exitCode(): 2 | 64 {
     return this.problems.every(({ isTransient }) => isTransient === true) ? 64 : 2;
   }
@@ -40,7 +37,7 @@ export class ConfigurationError extends Error {
 
 /** One option as the help text shows it. */
 export interface OptionSummary {
-  /** Without the dashes. */
+  /** The name of the flag, without the leading dashes. */
   readonly flag: string;
   readonly env: string;
   /** Other names of the option. */
@@ -48,7 +45,7 @@ export interface OptionSummary {
   /** The option needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;
-  /** The allowed values, as a phrase that completes "needs …". */
+  /** The allowed values, as a phrase that can follow "needs" in an error message, such as "a whole number". */
   readonly allowed: string | undefined;
   readonly unit: string | undefined;
   /** `undefined` if there is no default, or if the option is a secret. */

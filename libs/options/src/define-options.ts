@@ -9,11 +9,11 @@ import {
   type OptionSummary,
 } from "./configuration-error";
 
-/** One option, which a flag or a variable sets. */
+/** The definition of one option, which a command-line flag or an environment variable sets. */
 export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   /** Checks and converts the text; see `schemas.ts`. A `z.boolean()` makes a switch. */
   readonly schema: Schema;
-  /** One line for the help text and the reference: the purpose, and what happens at the limit. */
+  /** One line for the help text and the reference manual. It states the option's purpose and, for a limit, what happens when the limit is reached. */
   readonly description: string;
   /** Unit of a number: `ms`, `bytes`. */
   readonly unit?: string;
@@ -26,23 +26,20 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly flag?: string;
   /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
-  /**
-   * A second name, with its own `QUORATE_*` variable. If both flags or both variables are set, the main name
-   * wins.
-   */
+  /** A second name for the option, with its own flag and `QUORATE_*` environment variable. If both flags or both variables are set, the main name wins. */
   readonly alias?: Alias<z.output<Schema>>;
-  /** Makes the flag's value optional: the flag alone stands for this text. */
+  /** The value that the option takes when its flag is given without a value. Setting this makes the flag's value optional. */
   readonly preset?: string;
   /** The value never appears in errors or in the help text. */
   readonly secret?: boolean;
-  /** An invalid value never appears in errors, because nobody can tell which part of it is the password. */
+  /** True if the value may contain a password, as a URL may. An invalid value is then left out of errors, because the password can't be located in it. */
   readonly mayHoldPassword?: boolean;
 }
 
 /** Another name of an option, with its own syntax for values. */
 interface Alias<Value = unknown> {
   readonly flag: string;
-  /** Used in place of the option's schema. It converts to the option's values. */
+  /** The schema that parses values given under the alias, in place of the option's own schema. Both schemas produce the same type. */
   readonly schema: z.ZodType<Value>;
 }
 
@@ -71,7 +68,7 @@ interface ProgramIdentity {
 
 export interface ProgramDefinition<D extends OptionDefinitions> extends ProgramIdentity {
   readonly options: D;
-  /** Checks rules between options. Returns a sentence for each broken rule. */
+  /** Checks combinations of options. Returns an error message for each invalid combination. */
   readonly check?: (options: OptionsOf<D>) => readonly BrokenRule[];
 }
 
@@ -87,7 +84,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
  */
 export interface Parser<Options> {
   (argv: readonly string[], env: Environment): Options;
-  /** The names of all variables that it reads. */
+  /** The names of all environment variables that the parser reads. */
   readonly variables: readonly string[];
 }
 
@@ -103,10 +100,10 @@ export function defineOptions<const D extends OptionDefinitions>(
     const problems: ConfigurationProblem[] = [];
     const values: Record<string, unknown> = {};
     for (const setting of settings) {
-      const input = findRawValue(setting, flags, env);
-      const parsed = input.schema.safeParse(switchValue(setting, input.value));
-      if (parsed.success) values[setting.name] = parsed.data;
-      else problems.push(toProblem(setting, input, parsed.error));
+      const rawValue = findRawValue(setting, flags, env);
+      const parseResult = rawValue.schema.safeParse(parseIfBooleanFlag(setting, rawValue.value));
+      if (parseResult.success) values[setting.name] = parseResult.data;
+      else problems.push(toProblem(setting, rawValue, parseResult.error));
     }
     if (problems.length > 0) throw new ConfigurationError(problems);
     const options = Object.freeze(values) as OptionsOf<D>;
@@ -153,7 +150,7 @@ interface OptionName extends Alias {
   readonly env: string;
 }
 
-interface Setting extends OptionName {
+interface ResolvedOption extends OptionName {
   readonly name: string;
   readonly aliases: readonly OptionName[];
   readonly isSwitch: boolean;
@@ -177,7 +174,7 @@ function envVariableName(flag: string): string {
   return `QUORATE_${flag.replaceAll("-", "_").toUpperCase()}`;
 }
 
-function toSetting(name: string, option: OptionDefinition): Setting {
+function toSetting(name: string, option: OptionDefinition): ResolvedOption {
   const { schema, flag = flagName(name), env = envVariableName(flag), alias } = option;
   return {
     name,
@@ -192,22 +189,22 @@ function toSetting(name: string, option: OptionDefinition): Setting {
 
 function readFlags(
   program: ProgramIdentity,
-  settings: readonly Setting[],
+  settings: readonly ResolvedOption[],
   argv: readonly string[],
 ): ReadonlyMap<string, unknown> {
-  let output = "";
+  let helpOutput = "";
   const flags = new Map<string, unknown>();
   const command = new Command(program.name)
     .description(program.description)
     .version(program.version ?? QUORATE_VERSION)
-    .configureOutput({ writeOut: (text) => (output += text), writeErr: () => undefined })
+    .configureOutput({ writeOut: (text) => (helpOutput += text), writeErr: () => undefined })
     .exitOverride(); // throws instead of ending the process
   for (const setting of settings) {
     for (const { flag } of [setting, ...setting.aliases]) {
-      for (const declared of commanderOptions(setting, flag)) {
-        command.addOption(declared);
-        command.on(`option:${declared.name()}`, (value: string | null | undefined) => {
-          flags.set(flag, value ?? setting.option.preset ?? !declared.negate);
+      for (const commanderOption of commanderOptions(setting, flag)) {
+        command.addOption(commanderOption);
+        command.on(`option:${commanderOption.name()}`, (value: string | null | undefined) => {
+          flags.set(flag, value ?? setting.option.preset ?? !commanderOption.negate);
         });
       }
     }
@@ -216,7 +213,7 @@ function readFlags(
     command.parse(argv, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) throw new InformationRequest(output, settings.map(summarizeSetting));
+    if (error.exitCode === 0) throw new InformationRequest(helpOutput, settings.map(summarizeSetting));
     throw new ConfigurationError([
       { source: "", given: undefined, allowed: error.message.replace(/^error: /, "") },
     ]);
@@ -224,16 +221,16 @@ function readFlags(
   return flags;
 }
 
-function commanderOptions(setting: Setting, flag: string): CommanderOption[] {
-  const value = setting.option.preset === undefined ? " <value>" : " [value]";
-  const declared = new CommanderOption(`--${flag}${setting.isSwitch ? "" : value}`, formatHelp(setting));
-  declared.hideHelp(flag !== setting.flag);
-  if (!setting.isSwitch) return [declared];
-  declared.optional = true; // for --switch=false, which the help needn't show
-  return [declared, new CommanderOption(`--no-${flag}`).hideHelp()]; // also overrides the variable
+function commanderOptions(setting: ResolvedOption, flag: string): CommanderOption[] {
+  const valuePlaceholder = setting.option.preset === undefined ? " <value>" : " [value]";
+  const commanderOption = new CommanderOption(`--${flag}${setting.isSwitch ? "" : valuePlaceholder}`, formatHelp(setting));
+  commanderOption.hideHelp(flag !== setting.flag);
+  if (!setting.isSwitch) return [commanderOption];
+  commanderOption.optional = true; // accepts --switch=false, without showing a value in the help text
+  return [commanderOption, new CommanderOption(`--no-${flag}`).hideHelp()]; // --no-FLAG also overrides the environment variable
 }
 
-function summarizeSetting({ flag, env, aliases, isSwitch, option }: Setting): OptionSummary {
+function summarizeSetting({ flag, env, aliases, isSwitch, option }: ResolvedOption): OptionSummary {
   return {
     flag,
     env,
@@ -247,17 +244,14 @@ function summarizeSetting({ flag, env, aliases, isSwitch, option }: Setting): Op
   };
 }
 
-/**
- * Returns the description of the allowed values. An optional or transformed schema has it in the schema that
- * it wraps.
- */
+/** Returns the description of the values that a schema allows. For an optional or transformed schema, the description is taken from the wrapped schema. */
 function describeAllowedValues(schema: z.ZodType): string | undefined {
   if (schema.description !== undefined) return schema.description;
   if (schema instanceof z.ZodPipe) return describeAllowedValues(schema.in as z.ZodType);
   return schema instanceof z.ZodOptional ? describeAllowedValues(schema.unwrap() as z.ZodType) : undefined;
 }
 
-function formatHelp(setting: Setting): string {
+function formatHelp(setting: ResolvedOption): string {
   const {
     description,
     env,
@@ -276,7 +270,7 @@ function formatHelp(setting: Setting): string {
   return `${description} (${details.join("; ")})`;
 }
 
-function findRawValue(setting: Setting, flags: ReadonlyMap<string, unknown>, env: Environment): RawValue {
+function findRawValue(setting: ResolvedOption, flags: ReadonlyMap<string, unknown>, env: Environment): RawValue {
   const { aliases, option } = setting;
   for (const { flag, schema } of [setting, ...aliases])
     if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
@@ -294,26 +288,26 @@ const BOOLEAN_VALUES: ReadonlyMap<unknown, boolean> = new Map([
   ...["false", "False", "FALSE", "f", "F", "0", "off"].map((word) => [word, false] as const),
 ]);
 
-function switchValue(setting: Setting, value: unknown): unknown {
+function parseIfBooleanFlag(setting: ResolvedOption, value: unknown): unknown {
   return setting.isSwitch ? (BOOLEAN_VALUES.get(value) ?? value) : value;
 }
 
 function toProblem(
-  setting: Setting,
+  setting: ResolvedOption,
   { source, value, schema }: RawValue,
   error: z.ZodError,
 ): ConfigurationProblem {
   const allowed = describeAllowedValues(schema);
-  const needs =
+  const requirementText =
     allowed === undefined ? error.issues.map((issue) => issue.message).join(", ") : `needs ${allowed}`;
-  if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
+  if (value === undefined) return { source, given: undefined, allowed: `is required, ${requirementText}` };
   return {
     source,
     given:
       setting.option.secret === true || setting.option.mayHoldPassword === true
         ? undefined
         : formatValue(value),
-    allowed: needs,
+    allowed: requirementText,
   };
 }
 
@@ -322,7 +316,7 @@ function formatValue(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value) ?? String(value));
 }
 
-/** Returns a comma-separated list of the flags of those named options that are set and not false. */
+/** Returns a comma-separated list of flags: one for each option in `names` whose value is set and not false. */
 export function listSetFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
   return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
 }

@@ -9,31 +9,31 @@ const NDOTS_MAX = 15;
  * when it looks up addresses. etcd applies them to SRV records too, by the rules of Go's resolver, which are
  * followed here.
  *
- * @param settings Content of `/etc/resolv.conf`.
+ * @param resolvConfText Content of `/etc/resolv.conf`.
  * @param host This machine's name. Its domain is searched if the settings name none.
  */
 export function dnsSearchNames(
   name: string,
-  settings: string = resolverSettings(),
+  resolvConfText: string = readResolvConf(),
   host: string = hostname(),
 ): string[] {
   if (name.endsWith(".")) return [name];
   let domains: readonly string[] = [];
   let ndots = 1;
-  for (const line of settings.split("\n")) {
+  for (const line of resolvConfText.split("\n")) {
     const [keyword, ...values] = line.trim().split(/\s+/);
     if (keyword === "search") domains = values;
     if (keyword === "domain" && values.length > 0) domains = values.slice(0, 1);
-    const option = keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
-    if (option !== undefined) ndots = Math.min(Number.parseInt(option.split(":")[1]!, 10) || 0, NDOTS_MAX);
+    const ndotsOption = keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
+    if (ndotsOption !== undefined) ndots = Math.min(Number.parseInt(ndotsOption.split(":")[1]!, 10) || 0, NDOTS_MAX);
   }
   domains = domains.filter((domain) => domain !== ".");
   if (domains.length === 0) domains = /\.(.+)/.exec(host)?.slice(1) ?? [];
-  const searched = domains.map((domain) => `${name}.${domain}`);
-  return name.split(".").length > ndots ? [name, ...searched] : [...searched, name];
+  const qualifiedNames = domains.map((domain) => `${name}.${domain}`);
+  return name.split(".").length > ndots ? [name, ...qualifiedNames] : [...qualifiedNames, name];
 }
 
-function resolverSettings(): string {
+function readResolvConf(): string {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync("/etc/resolv.conf", "utf8");

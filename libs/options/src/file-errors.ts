@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf, asError } from "@quorate/base";
 
-const REASONS: Readonly<Record<string, string>> = {
+const REASONS_BY_ERROR_CODE: Readonly<Record<string, string>> = {
   EACCES: "this user has no right to",
   EDQUOT: "this user's quota on that disk is used up",
   EISDIR: "it is a directory",
@@ -22,9 +22,9 @@ const REASONS: Readonly<Record<string, string>> = {
  */
 export function describeFileError(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;
-  const cause =
+  const causeCode =
     code === "ENOENT" && createdPath !== undefined ? (parentDirectoryError(createdPath) ?? code) : code;
-  return REASONS[cause] ?? messageOf(error);
+  return REASONS_BY_ERROR_CODE[causeCode] ?? messageOf(error);
 }
 
 /** Returns the message of an error. For a file system error, an explanation in plain words comes first. */
@@ -35,7 +35,7 @@ export function explainError(error: Error): string {
   return reason === error.message ? reason : `${reason} (${error.message})`;
 }
 
-/** Returns the error code with which the nearest existing parent directory refuses new files, if it does. */
+/** Checks whether files can be created in the nearest existing parent directory of `path`. Returns the error code if they can't, and otherwise `undefined`. */
 function parentDirectoryError(path: string): string | undefined {
   const parent = dirname(path);
   if (parent !== path && !existsSync(parent)) return parentDirectoryError(parent);

@@ -5,7 +5,7 @@ import type { Advice } from "./cluster-advice";
 
 /** The file system of a directory. */
 export interface FileSystem {
-  /** Name of the type, as in `mount`, or its number in Linux. */
+  /** The name of the file system type, as `mount` shows it, or its Linux magic number if the type is unknown. */
   readonly kind: string;
   /** Free space for processes without privileges. */
   readonly freeBytes: number;
@@ -34,7 +34,7 @@ const FILE_SYSTEM_TYPES: ReadonlyMap<number, string> = new Map([
   [0x00c36400, "ceph"],
 ]);
 
-const ADVICE: Readonly<Record<string, Advice>> = {
+const ADVICE_BY_FILE_SYSTEM_TYPE: Readonly<Record<string, Advice>> = {
   ...sameAdviceFor(["tmpfs", "ramfs"], {
     text: "is in memory: what is acknowledged there is lost with the machine, as if it had never been synced",
     remedy: "Use a directory on a disk.",
@@ -73,10 +73,7 @@ const UNFINISHED_FIRST_FILES = [
   "topology.json.tmp",
 ];
 
-/**
- * Lists the entries of a data directory, except `lost+found` and an unfinished first file. So a new volume
- * counts as empty.
- */
+/** Lists the entries of a data directory, except `lost+found` and the temporary files that a crash during the first start can leave. So a new volume counts as empty. */
 export function listDataDirectory(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
@@ -84,9 +81,9 @@ export function listDataDirectory(directory: string): string[] {
     .filter((name) => !UNFINISHED_FIRST_FILES.includes(name));
 }
 
-/** Says what is wrong with a type of file system, if anything is. The text begins with a verb. */
+/** Returns advice if this type of file system is unsuitable for a data directory. The advice's text has no subject and begins with a verb, such as "is in memory". */
 export function fileSystemAdvice(kind: string): Advice | undefined {
-  return ADVICE[kind];
+  return ADVICE_BY_FILE_SYSTEM_TYPE[kind];
 }
 
 /**
@@ -100,12 +97,12 @@ export function freeSpaceAdvice(
   quotaBytes: number,
   usedBytes: number,
 ): Advice | undefined {
-  const needed = quotaBytes - usedBytes;
-  if (freeBytes >= needed) return undefined;
-  const quota = Number.isFinite(quotaBytes) ? formatMebibytes(quotaBytes) : "not limited";
+  const neededBytes = quotaBytes - usedBytes;
+  if (freeBytes >= neededBytes) return undefined;
+  const quotaText = Number.isFinite(quotaBytes) ? formatMebibytes(quotaBytes) : "not limited";
   return {
     text:
-      `the quota is ${quota}, and ${formatMebibytes(freeBytes)} are free: the disk may be full before the quota refuses writes, and then ` +
+      `the quota is ${quotaText}, and ${formatMebibytes(freeBytes)} are free: the disk may be full before the quota refuses writes, and then ` +
       "the member ends",
     remedy: "Lower --quota-backend-bytes, or make room.",
   };

@@ -1,6 +1,6 @@
 import type { Advice } from "./cluster-advice";
 
-/** The result of one check of `quorate check`, `quorate doctor` or a takeover. */
+/** The result of one check that `quorate check`, `quorate doctor` or the takeover of an etcd cluster performs. */
 export interface Finding {
   /** What was checked, in a word or two. */
   readonly subject: string;

@@ -1,10 +1,7 @@
 import { matching } from "./schemas";
 
-/**
- * Matches the zone, the network interface, of a link-local IPv6 address. A URL has `%25` before it (RFC
- * 6874), but people often write `%`.
- */
-const ZONE = /%(?:25)?([\w.-]+)(?=\])/;
+/** Matches the zone id (the network interface) of a link-local IPv6 address. RFC 6874 requires `%25` before the zone in a URL, but people often write `%`. */
+const IPV6_ZONE_PATTERN = /%(?:25)?([\w.-]+)(?=\])/;
 const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+(?:%[\w.-]+)?\]):\d{1,5}/.source;
 
 /** The schema of a URL that a service listens on: TCP or a Unix socket, with or without TLS. */
@@ -26,7 +23,7 @@ export interface ListenAddress {
  */
 export function parseListenUrl(url: string): ListenAddress {
   const { hostname, protocol } = new URL(withoutZone(url));
-  const zone = ZONE.exec(url)?.[1];
+  const zone = IPV6_ZONE_PATTERN.exec(url)?.[1];
   return {
     host: hostname.replace(/^\[|\]$/g, "") + (zone === undefined ? "" : `%${zone}`),
     port: Number(url.slice(url.lastIndexOf(":") + 1)), // `URL` hides a port that is the scheme's default
@@ -38,7 +35,7 @@ export function parseListenUrl(url: string): ListenAddress {
  * Returns the URL without the zone of a link-local address, which `URL` refuses and certificates don't have.
  */
 export function withoutZone(url: string): string {
-  return url.replace(ZONE, "");
+  return url.replace(IPV6_ZONE_PATTERN, "");
 }
 
 /**
@@ -46,7 +43,7 @@ export function withoutZone(url: string): string {
  * strict URL has `%25`.
  */
 export function withZoneSeparator(url: string, separator: "%" | "%25"): string {
-  return url.replace(ZONE, `${separator}$1`);
+  return url.replace(IPV6_ZONE_PATTERN, `${separator}$1`);
 }
 
 /**
@@ -67,7 +64,7 @@ export function isLocalUrl(url: string): boolean {
   return socketPathOf(url) !== undefined || /^(?:localhost|127\..*|::1)$/.test(parseListenUrl(url).host);
 }
 
-/** Replaces the port of `url`, because port 0 lets the system choose one. A unix socket has none. */
+/** Returns `url` with another port, such as the one that the system chose for port 0. The URL of a Unix socket is returned unchanged. */
 export function withPort(url: string, port: number): string {
   return socketPathOf(url) === undefined ? `${url.slice(0, url.lastIndexOf(":"))}:${port}` : url;
 }

@@ -6,8 +6,8 @@ import * as z from "zod";
 import type { BrokenRule } from "./configuration-error";
 import { listOf, oneOf, text } from "./schemas";
 
-const LEVEL = oneOf("trace", "debug", "info", "warn", "error");
-/** The other level names that etcd accepts, mapped to ours. */
+const LOG_LEVEL_SCHEMA = oneOf("trace", "debug", "info", "warn", "error");
+/** The additional log level names that etcd accepts, mapped to Quorate's levels. */
 const ETCD_LEVELS: Readonly<Record<string, LogLevel>> = {
   fatal: "error",
   panic: "error",
@@ -21,8 +21,8 @@ export const LOG_OPTIONS = {
       .string()
       .toLowerCase()
       .transform((level): unknown => ETCD_LEVELS[level] ?? level)
-      .pipe(LEVEL)
-      .describe(LEVEL.description!),
+      .pipe(LOG_LEVEL_SCHEMA)
+      .describe(LOG_LEVEL_SCHEMA.description!),
     description: "Least severe level that is logged",
     default: "info",
   },
@@ -55,16 +55,12 @@ export function toLoggerOptions(
 }
 
 /** The values of `--log-outputs` that don't name files. */
-const STREAMS: ReadonlySet<string> = new Set(["default", "stdout", "stderr", "systemd/journal"]);
+const NON_FILE_OUTPUTS: ReadonlySet<string> = new Set(["default", "stdout", "stderr", "systemd/journal"]);
 
-/**
- * Returns a problem for each log file that can't be written.
- *
- * @returns A sentence for each file that can't be written.
- */
+/** Returns a problem for each log file that can't be written. */
 export function checkLogOutputs(outputs: readonly string[]): BrokenRule[] {
   return outputs.flatMap((path) => {
-    if (STREAMS.has(path)) return [];
+    if (NON_FILE_OUTPUTS.has(path)) return [];
     try {
       // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
       accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);

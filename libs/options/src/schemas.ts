@@ -2,12 +2,11 @@ import { isServerAddress } from "@quorate/base";
 import * as z from "zod";
 import { parseDurationMs } from "./duration";
 
-// Schemas for values that are text in a flag or a variable. The description appears in the help text and in
-// errors, where it completes "needs …".
+// Schemas for option values, which arrive as text in a flag or an environment variable. Each schema's description appears in the help text, and after the word "needs" in error messages.
 
 /** A whole number from `min` to `max`, both included. */
 export function integer(min: number, max: number): z.ZodType<number> {
-  return fromText(
+  return textParsingSchema(
     (text) => (/^-?\d{1,16}$/.test(text) ? Number(text) : undefined),
     (value) => Number.isSafeInteger(value) && value >= min && value <= max,
     `a whole number${describeRange(min, max)}`,
@@ -20,30 +19,30 @@ function describeRange(min: number, max: number): string {
   return min > Number.MIN_SAFE_INTEGER ? ` of at least ${min}` : "";
 }
 
-const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
+const BYTE_SIZE_PATTERN = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
 
 /**
  * Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and
  * `400M` by 1000. Returns NaN for other text.
  */
 export function parseByteSize(input: string): number {
-  const [, count, unit = " ", binary] = SIZE.exec(input) ?? [];
+  const [, count, unit = " ", binarySuffix] = BYTE_SIZE_PATTERN.exec(input) ?? [];
   const exponent = " kmgt".indexOf(unit.toLowerCase());
-  return Math.floor(Number(count) * (binary ? 1024 : 1000) ** exponent);
+  return Math.floor(Number(count) * (binarySuffix ? 1024 : 1000) ** exponent);
 }
 
 /** The schema of a size in bytes, with an optional unit. See {@link parseByteSize}. */
 export function size(min: number): z.ZodType<number> {
-  return fromText(
+  return textParsingSchema(
     parseByteSize,
     (value) => Number.isSafeInteger(value) && value >= min,
     `a size such as 512MiB or 2GiB, at least ${min / 2 ** 20}MiB`,
   );
 }
 
-/** A time in etcd's notation, as milliseconds. See {@link parseDurationMs}. */
+/** The schema of a duration in etcd's notation, such as `1h30m`. It yields milliseconds. See {@link parseDurationMs}. */
 export function duration(example: string): z.ZodType<number> {
-  return fromText(parseDurationMs, (milliseconds) => milliseconds >= 0, `a time such as ${example}`);
+  return textParsingSchema(parseDurationMs, (milliseconds) => milliseconds >= 0, `a time such as ${example}`);
 }
 
 /** A TCP port; 0 lets the system choose. */
@@ -77,17 +76,17 @@ export function oneOf<const T extends string>(...values: readonly T[]): z.ZodTyp
   return z.enum(values as readonly [T, ...T[]]).describe(`one of ${values.join(", ")}`);
 }
 
-/** A list with commas. Spaces around the items are ignored. */
-export function listOf<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
+/** The schema of a comma-separated list. Spaces around the items are ignored. */
+export function listOf<T>(itemSchema: z.ZodType<T>): z.ZodType<readonly T[]> {
   return z
     .preprocess(
       (input) => (typeof input === "string" ? input.split(",").map((part) => part.trim()) : input),
-      z.array(item).min(1).readonly(),
+      z.array(itemSchema).min(1).readonly(),
     )
-    .describe(`a list with commas, each ${item.description ?? "item of the right kind"}`);
+    .describe(`a list with commas, each ${itemSchema.description ?? "item of the right kind"}`);
 }
 
-/** Makes an option a switch: `--name`, `--no-name` or `--name=false`; true or false in the variable. */
+/** The schema of a boolean option. On the command line it is `--name`, `--no-name` or `--name=false`, and its environment variable is true or false. */
 export function onOrOff(): z.ZodBoolean {
   return z.boolean().describe("true or false");
 }
@@ -96,7 +95,7 @@ export function onOrOff(): z.ZodBoolean {
  * Returns a schema that parses text and validates the result. A default value already has its type, and is
  * only validated.
  */
-function fromText<T>(
+function textParsingSchema<T>(
   parse: (text: string) => T | undefined,
   isValid: (value: T) => boolean,
   allowed: string,

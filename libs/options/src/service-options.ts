@@ -34,7 +34,7 @@ export const SERVICE_OPTIONS = {
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
-    // `quorate member` has this option under etcd's name.
+    // `quorate member` calls this option --initial-cluster-token, as etcd does, so that name is accepted here too.
     alias: {
       flag: "initial-cluster-token",
       schema: matching(/.*/s, "any text").transform(clusterNameFromToken),
@@ -71,7 +71,7 @@ export const NO_PROBES = Object.fromEntries(
   Object.entries<OptionDefinition>(PROBE_OPTIONS).map(([name, option]) => [name, option.default]),
 ) as OptionsOf<typeof PROBE_OPTIONS>;
 
-/** @returns One sentence for each invalid combination of {@link PROBE_OPTIONS}. */
+/** Returns an error message for each invalid combination of {@link PROBE_OPTIONS}. */
 export function checkProbeOptions(
   options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
 ): string[] {

@@ -3,10 +3,7 @@ import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
 import { listSetFlags, type OptionsOf } from "./define-options";
 
-/**
- * Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The last ones are so
- * weak that OpenSSL lacks them.
- */
+/** Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The suites that map to `undefined` are so weak that OpenSSL doesn't have them. */
 const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -36,7 +33,7 @@ const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
 /** All suites of TLS 1.3. They are safe, and always offered, as in etcd. */
 const TLS13_SUITES = ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"];
 
-const VERSIONS = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
+const NODE_TLS_VERSIONS = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
 
 /** The TLS options, with etcd's names. A service spreads them into its own definitions. */
 export const TLS_SETTINGS = {
@@ -101,7 +98,7 @@ export const TLS_SETTINGS = {
  * The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed
  * certificates.
  */
-export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
+export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...otherSettings }) => otherSettings)(
   TLS_SETTINGS,
 );
 
@@ -110,12 +107,9 @@ export type TlsSettings = Partial<TlsValues> &
   Pick<TlsValues, "clientCertAuth" | "tlsMinVersion" | "tlsMaxVersion">;
 type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
-/** What else {@link toTlsOptions} needs for `--auto-tls`. */
+/** The additional settings that {@link toTlsOptions} needs to generate a self-signed certificate for `--auto-tls`. */
 export interface AutoTlsSettings {
-  /**
-   * The directory that stores the self-signed certificate across restarts. Without it, each start generates a
-   * new one.
-   */
+  /** The directory that stores the self-signed certificate across restarts. Without this directory, each start generates a new certificate. */
   readonly autoTlsDirectory?: string | undefined;
   /** The URLs whose hosts the certificate names. */
   readonly listenClientUrls?: readonly string[];
@@ -123,9 +117,7 @@ export interface AutoTlsSettings {
   readonly advertiseClientUrls?: readonly string[];
 }
 
-/**
- * @returns One sentence for each invalid combination. As in etcd, files don't matter if no URL is encrypted.
- */
+/** Returns an error message for each invalid combination of TLS settings. As in etcd, the certificate files are ignored if no URL uses TLS. */
 export function checkTlsSettings(settings: TlsSettings, urls: readonly string[]): string[] {
   const { certFile, keyFile, autoTls } = settings;
   const problems: string[] = [];
@@ -147,42 +139,35 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     problems.push(
       `${restrictingFlags} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
     );
-  if (VERSIONS[settings.tlsMinVersion] > VERSIONS[settings.tlsMaxVersion])
+  if (NODE_TLS_VERSIONS[settings.tlsMinVersion] > NODE_TLS_VERSIONS[settings.tlsMaxVersion])
     problems.push("--tls-min-version is above --tls-max-version");
   return problems;
 }
 
-/**
- * @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask
- *   for one.
- */
+/** Returns an error message if the settings restrict clients by their certificates, although none of `urls` uses TLS. */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
-  const flags = listSetFlags(settings, [
+  const restrictingFlags = listSetFlags(settings, [
     "trustedCaFile",
     "clientCertAuth",
     "clientCrlFile",
     "clientCertAllowedHostname",
   ]);
-  if (flags === "" || urls.some(isEncryptedUrl)) return [];
+  if (restrictingFlags === "" || urls.some(isEncryptedUrl)) return [];
   return [
-    `${flags} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
+    `${restrictingFlags} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
   ];
 }
 
-/**
- * Returns a warning for each setting that has no effect, or a different effect than its name suggests.
- *
- * @returns One sentence for each setting that has no effect, or another one than its name says.
- */
+/** Returns a warning for each TLS setting that has no effect, or a different effect than its name suggests. */
 export function tlsWarnings(settings: TlsSettings): string[] {
   const { certFile, trustedCaFile, clientCertAuth } = settings;
   const warnings: string[] = [];
   if (settings.autoTls === true && certFile !== undefined)
     warnings.push("--auto-tls has no effect, because there is a --cert-file");
-  const weak =
+  const weakSuites =
     settings.cipherSuites?.filter((name) => TLS12_SUITES.has(name) && TLS12_SUITES.get(name) === undefined) ??
     [];
-  if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} can't be offered, as too weak`);
+  if (weakSuites.length > 0) warnings.push(`--cipher-suites: ${weakSuites.join(", ")} can't be offered, as too weak`);
   if (clientCertAuth && trustedCaFile === undefined)
     warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");
   return warnings;
@@ -197,7 +182,7 @@ export function toTlsOptions(settings: TlsSettings & AutoTlsSettings): TlsOption
   const { trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname, cipherSuites } = settings;
   const certificate = resolveCertificate(settings);
   if (certificate === undefined) return undefined;
-  const suites = cipherSuites?.flatMap((name) => TLS12_SUITES.get(name) ?? []);
+  const opensslSuiteNames = cipherSuites?.flatMap((name) => TLS12_SUITES.get(name) ?? []);
   return {
     pair: certificate.pair,
     files: {
@@ -209,9 +194,9 @@ export function toTlsOptions(settings: TlsSettings & AutoTlsSettings): TlsOption
     ...(clientCertAllowedHostname !== undefined && {
       allowedNames: { hostnames: clientCertAllowedHostname },
     }),
-    minVersion: VERSIONS[settings.tlsMinVersion],
-    maxVersion: VERSIONS[settings.tlsMaxVersion],
-    ciphers: suites && [...TLS13_SUITES, ...suites].join(":"),
+    minVersion: NODE_TLS_VERSIONS[settings.tlsMinVersion],
+    maxVersion: NODE_TLS_VERSIONS[settings.tlsMaxVersion],
+    ciphers: opensslSuiteNames && [...TLS13_SUITES, ...opensslSuiteNames].join(":"),
   };
 }
 
@@ -227,8 +212,8 @@ function resolveCertificate(settings: TlsSettings & AutoTlsSettings): Partial<Tl
   const hosts = urls
     .filter((url) => /^(?:https?|tls):/.test(url))
     .map((url) => new URL(withoutZone(url)).hostname.replace(/^\[|\]$/g, ""));
-  const request = { hosts, years: selfSignedCertValidity ?? 1 };
+  const certificateRequest = { hosts, years: selfSignedCertValidity ?? 1 };
   return autoTlsDirectory === undefined
-    ? { pair: selfSignedCertificate(request) }
-    : { files: selfSignedFiles(autoTlsDirectory, request) };
+    ? { pair: selfSignedCertificate(certificateRequest) }
+    : { files: selfSignedFiles(autoTlsDirectory, certificateRequest) };
 }

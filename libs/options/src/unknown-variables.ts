@@ -13,23 +13,16 @@ const CLI_VARIABLES = [
   "QUORATE_USER",
 ];
 
-/**
- * Returns the names of the `QUORATE_*` variables that are set, but not among `known`. An empty one counts as
- * unset.
- */
-export function unknownVariables(env: Environment, known: readonly string[]): string[] {
+/** Returns the names of the `QUORATE_*` environment variables that are set, but not among `knownNames`. An empty variable counts as unset. */
+export function unknownVariables(env: Environment, knownNames: readonly string[]): string[] {
   return Object.keys(env).filter(
     (name) =>
-      name.startsWith("QUORATE_") && env[name] && !known.includes(name) && !CLI_VARIABLES.includes(name),
+      name.startsWith("QUORATE_") && env[name] && !knownNames.includes(name) && !CLI_VARIABLES.includes(name),
   );
 }
 
-/**
- * Returns a warning that lists the unknown variables, if there are any. They are not refused, because
- * programs can share an environment, and Kubernetes sets such variables for a Service with the name quorate
- * or etcd.
- */
-export function variableWarnings(unknown: readonly string[]): string[] {
-  if (unknown.length === 0) return [];
-  return [`ignoring ${unknown.join(", ")}: this program has no such option; --help lists those that it has`];
+/** Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not an error, because several programs can share an environment, and Kubernetes sets such variables for a Service named quorate or etcd. */
+export function variableWarnings(unknownNames: readonly string[]): string[] {
+  if (unknownNames.length === 0) return [];
+  return [`ignoring ${unknownNames.join(", ")}: this program has no such option; --help lists those that it has`];
 }

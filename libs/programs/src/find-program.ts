@@ -23,13 +23,13 @@ export function findProgram(
 /**
  * Returns the path of nats-server.
  *
- * @param ownDirectory The directory with Quorate's own copy, for machines that have none on the PATH.
+ * @param bundledDirectory The directory with Quorate's own copy, for machines that have none on the PATH.
  *   Default: `node_modules/.bin` of a checkout.
  */
 export function findNatsServer(
-  ownDirectory = join(dirname(process.execPath), "../../.bin"),
+  bundledDirectory = join(dirname(process.execPath), "../../.bin"),
 ): string | undefined {
-  return findProgram("nats-server", [...pathDirectories(), ownDirectory, ...SERVER_DIRECTORIES]);
+  return findProgram("nats-server", [...pathDirectories(), bundledDirectory, ...SERVER_DIRECTORIES]);
 }
 
 /** Returns advice on how to install nats-server on this system. */

@@ -3,15 +3,9 @@ import { createSocket } from "node:dgram";
 import { createServer, connect, type AddressInfo } from "node:net";
 
 const LOOPBACK = "127.0.0.1";
-/**
- * The range from which `reserve` picks ports. It lies below the ephemeral ports, so that no outgoing
- * connection takes a chosen port before its use.
- */
+/** The range from which `reserve` picks ports. The range lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its server listens. */
 const RESERVED_RANGE = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
-/**
- * The range from which `choose` picks fallback ports. It lies above Linux's ephemeral ports, and away from
- * those that people give their servers.
- */
+/** The range from which `choose` picks fallback ports. The range lies above Linux's ephemeral ports, and away from the ports that people usually give their servers. */
 const FALLBACK_RANGE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
 /**
@@ -40,8 +34,7 @@ export function freePort(host = LOOPBACK, preferred = 0): Promise<number> {
 }
 
 /**
- * Locks a port number, so that other members and clusters don't choose it before its server listens. The lock
- * is the UDP port with the same number, which none of them uses.
+ * Locks a TCP port number, so that other Quorate processes don't choose it before its server listens. The lock works by binding the UDP port with the same number, which Quorate uses for nothing else.
  *
  * @returns A function that releases the lock, or `undefined` if another process holds it.
  */
@@ -58,7 +51,7 @@ function lockPort(host: string, port: number): Promise<(() => void) | undefined>
  * server is not listening.
  */
 export class PortReservations implements Disposable {
-  readonly #releases: (() => void)[] = [];
+  readonly #lockReleasers: (() => void)[] = [];
 
   /**
    * Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last
@@ -89,12 +82,12 @@ export class PortReservations implements Disposable {
   async tryReserve(host: string, port: number): Promise<boolean> {
     const release = await lockPort(host, port);
     if (release === undefined) return false;
-    this.#releases.push(release);
+    this.#lockReleasers.push(release);
     return await isPortFree(host, port);
   }
 
   [Symbol.dispose](): void {
-    for (const release of this.#releases.splice(0)) release();
+    for (const release of this.#lockReleasers.splice(0)) release();
   }
 }
 
@@ -102,9 +95,9 @@ export class PortReservations implements Disposable {
 export function acceptsConnections(host: string, port: number, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs });
-    const finish = (accepted: boolean): void => {
+    const finish = (isAccepted: boolean): void => {
       socket.destroy();
-      resolve(accepted);
+      resolve(isAccepted);
     };
     socket.once("connect", () => finish(true));
     socket.once("timeout", () => finish(false));

@@ -2,10 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 
 /** What the operating system knows about an unresponsive process. */
 export interface ProcessActivity {
-  /**
-   * True if one of its threads is running, runnable, or in uninterruptible sleep, as when it waits for its
-   * memory.
-   */
+  /** True if one of the process's threads is running, runnable, or in uninterruptible sleep, such as while it waits for a page of its memory. */
   readonly isRunnable: boolean;
   /** The CPU time that the process has used, in milliseconds. */
   readonly cpuTimeMs: number;
@@ -14,12 +11,7 @@ export interface ProcessActivity {
 /** The length of a clock tick in `/proc`. It is the same on every architecture that Node supports. */
 const TICK_MS = 10;
 
-/**
- * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as on all systems but
- * Linux.
- *
- * @returns `undefined` if the system doesn't tell. Only Linux does.
- */
+/** Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as it does on all systems but Linux. */
 export async function processActivity(pid: number): Promise<ProcessActivity | undefined> {
   try {
     const statFields = await readStatFields(`/proc/${pid}`);

@@ -3,8 +3,8 @@ import { backOffMs } from "@quorate/base";
 export type RestartDecision =
   { readonly kind: "restart"; readonly delayMs: number } | { readonly kind: "give-up" };
 
-const WINDOW_MS = 60_000;
-const EXITS_MAX = 5;
+const EXIT_WINDOW_MS = 60_000;
+const EXITS_PER_WINDOW_MAX = 5;
 const BACK_OFF = { firstMs: 250, maxMs: 4000 };
 
 /**
@@ -20,8 +20,8 @@ export class RestartPolicy {
    * @param now The monotonic time of the exit, in milliseconds.
    */
   exited(now: number): RestartDecision {
-    this.#exitTimes = [...this.#exitTimes.filter((exitTime) => exitTime > now - WINDOW_MS), now];
-    if (this.#exitTimes.length >= EXITS_MAX) return { kind: "give-up" };
+    this.#exitTimes = [...this.#exitTimes.filter((exitTime) => exitTime > now - EXIT_WINDOW_MS), now];
+    if (this.#exitTimes.length >= EXITS_PER_WINDOW_MAX) return { kind: "give-up" };
     return { kind: "restart", delayMs: backOffMs(BACK_OFF, this.#exitTimes.length) };
   }
 

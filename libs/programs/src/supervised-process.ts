@@ -18,11 +18,7 @@ export interface LaunchOptions {
   readonly isDetached?: boolean;
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
-  /**
-   * Runs the program under a guard: a wrapper shell that notices when this process exits or is killed. The
-   * guard then sends `signal` to the program, and deletes `directory`. `pid` is that of the shell. Without a
-   * guard, the program is killed when this process exits, but survives if this process is killed.
-   */
+  /** Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's. Without a guard, the program is killed when the parent exits normally, but survives if the parent is killed. */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
 
@@ -41,7 +37,7 @@ export interface Exit {
 export type ProcessStatus = "running" | "paused" | "killed" | "restarting" | "failed";
 
 export interface SupervisionHooks {
-  /** Called before each start. */
+  /** Returns the command and the options to launch the process with. Called before each start. */
   readonly launch: () => LaunchOptions;
   /**
    * Called after an unexpected exit. Returns the milliseconds until the restart. With `undefined`, or without
@@ -52,31 +48,28 @@ export interface SupervisionHooks {
   readonly changed?: () => void;
 }
 
-/**
- * The shell script of a guard. Its standard input closes whenever this process exits, even if it was killed.
- * Until then, each line on it names a signal for the program.
- */
+/** The script of the guard, a wrapper shell that stops the program when this parent process dies. The shell's standard input closes when the parent exits, even if the parent was killed. Until then, each input line names a signal to forward to the program. */
 const GUARD_SCRIPT =
   'last=$1; folder=$2; shift 2; exec 3<&0; "$@" 3<&- & child=$!; ' +
   '{ while read -r signal <&3; do kill -"$signal" "$child"; done; ' +
   'trap "" TERM; kill -"$last" "$child"; [ -z "$folder" ] || rm -rf "$folder"; } >/dev/null 2>&1 & guard=$!; ' +
   'wait "$child"; code=$?; kill "$guard" 2>/dev/null; exit "$code"';
 
-/** Time for a guard to pass a signal on, in milliseconds. */
+/** How long the guard (the wrapper shell) gets to forward a signal to the program, in milliseconds. */
 const GUARD_TIMEOUT_MS = 1000;
 
 /** Runs a program as a child of this process, and starts it again as its owner decides. */
 export class SupervisedProcess {
   #child: ChildProcess | undefined;
-  #ended: Promise<void> = Promise.resolve();
+  #exitPromise: Promise<void> = Promise.resolve();
   #status: ProcessStatus = "killed";
-  #timer: Timer | undefined;
+  #restartTimer: Timer | undefined;
   /** True if `start` was called while the stopped process had not exited yet. */
   #isStartPending = false;
 
   constructor(private readonly supervision: SupervisionHooks) {}
 
-  /** `undefined` once the process is gone. */
+  /** The child's process id; `undefined` once it has exited. */
   get pid(): number | undefined {
     return this.#child?.pid;
   }
@@ -85,28 +78,28 @@ export class SupervisedProcess {
     return this.#status;
   }
 
-  /** Does nothing if the process runs. */
+  /** Starts the process, unless it is already running. */
   start(): void {
-    this.#timer?.cancel();
+    this.#restartTimer?.cancel();
     this.#isStartPending = this.#child !== undefined && this.#status === "killed";
     if (this.#child !== undefined) return;
     const child = spawnChild(this.supervision.launch());
     this.#child = child;
-    let failure: string | undefined;
-    child.on("error", (error) => (failure ??= error.message)); // "close" follows
-    this.#ended = new Promise((resolve) => {
+    let spawnErrorMessage: string | undefined;
+    child.on("error", (error) => (spawnErrorMessage ??= error.message)); // "close" follows
+    this.#exitPromise = new Promise((resolve) => {
       child.once("close", (code, signal) => {
         resolve();
-        this.#exited({ code, reason: failure ?? signal ?? `exit code ${code}` });
+        this.#handleExit({ code, reason: spawnErrorMessage ?? signal ?? `exit code ${code}` });
       });
     });
     this.#setStatus("running");
   }
 
-  /** Does nothing if the process doesn't run. */
+  /** Sends a signal to the process. Does nothing if the process isn't running. */
   signal(name: NodeJS.Signals): void {
-    const guard = this.#child?.stdin;
-    if (guard) guard.write(`${name.slice("SIG".length)}\n`);
+    const guardStdin = this.#child?.stdin;
+    if (guardStdin) guardStdin.write(`${name.slice("SIG".length)}\n`);
     else this.#child?.kill(name);
   }
 
@@ -126,13 +119,12 @@ export class SupervisedProcess {
     const child = this.#child;
     if (child === undefined) return;
     this.signal("SIGKILL");
-    // The guard gets time to pass the signal on before it is killed too, because only it can reap the
-    // program.
+    // The guard (the wrapper shell) gets time to forward the signal before it is killed too, because only the guard can reap the program.
     const timer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
     child.once("close", () => timer.cancel());
   }
 
-  /** Sends the signal at once, and waits for the end. The process is not started again. */
+  /** Sends the signal at once, and waits until the process has exited. The process is not restarted. */
   async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     await this.stop({ signal });
   }
@@ -150,7 +142,7 @@ export class SupervisedProcess {
     readonly signal?: NodeJS.Signals;
     readonly graceMs?: number;
   }): Promise<boolean> {
-    this.#timer?.cancel();
+    this.#restartTimer?.cancel();
     this.#isStartPending = false;
     const child = this.#child;
     if (child === undefined) {
@@ -163,23 +155,23 @@ export class SupervisedProcess {
       this.signal(signal);
       this.signal("SIGCONT"); // a paused process handles a signal only after it continues
     }
-    let isInTime = true;
+    let hasExitedInTime = true;
     const killAfterGrace = (): void => {
-      isInTime = false;
+      hasExitedInTime = false;
       killWithGuard(child);
     };
     const timer = graceMs === undefined ? undefined : startTimer(graceMs, killAfterGrace);
-    await this.#ended;
+    await this.#exitPromise;
     timer?.cancel();
-    return isInTime;
+    return hasExitedInTime;
   }
 
-  #exited(exit: Exit): void {
+  #handleExit(exit: Exit): void {
     this.#child = undefined;
     if (this.#isStartPending) return this.start();
     if (this.#status === "killed") return this.#setStatus("killed");
     const delayMs = this.supervision.exited?.(exit);
-    if (delayMs !== undefined) this.#timer = startTimer(delayMs, () => this.start());
+    if (delayMs !== undefined) this.#restartTimer = startTimer(delayMs, () => this.start());
     this.#setStatus(delayMs === undefined ? "failed" : "restarting");
   }
 
@@ -198,16 +190,16 @@ function spawnChild({
   isBackground,
   guard,
 }: LaunchOptions): ChildProcess {
-  const shell =
+  const guardCommand =
     guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.directory ?? ""];
-  const [program = "", ...args] = [...shell, ...command];
-  const log = typeof output === "string" ? openSync(output, "a") : "pipe";
+  const [program = "", ...args] = [...guardCommand, ...command];
+  const outputTarget = typeof output === "string" ? openSync(output, "a") : "pipe";
   const child = spawn(program, args, {
-    stdio: [guard === undefined ? "ignore" : "pipe", log, log],
+    stdio: [guard === undefined ? "ignore" : "pipe", outputTarget, outputTarget],
     env,
-    detached: isDetached || guard !== undefined, // a guard must outlive Ctrl-C
+    detached: isDetached || guard !== undefined, // the wrapper shell must survive Ctrl-C, so that it can stop the program
   });
-  if (typeof log === "number") closeSync(log);
+  if (typeof outputTarget === "number") closeSync(outputTarget);
   for (const input of [child.stdout, child.stderr])
     if (input && typeof output !== "string")
       createInterface({ input, crlfDelay: Infinity }).on("line", output);
@@ -217,7 +209,7 @@ function spawnChild({
   return child;
 }
 
-/** Kills a child. If it has a guard, it kills the whole process group, because the guard may hang too. */
+/** Kills a child process. If the child runs under a guard (a wrapper shell), the whole process group is killed, because the guard may hang too. */
 function killWithGuard(child: ChildProcess): void {
   try {
     process.kill(child.stdin ? -child.pid! : child.pid!, "SIGKILL");
@@ -226,16 +218,16 @@ function killWithGuard(child: ChildProcess): void {
   }
 }
 
-const unguarded = new Set<ChildProcess>();
+const unguardedChildren = new Set<ChildProcess>();
 
 function killUnguarded(): void {
-  for (const child of unguarded) child.kill("SIGKILL");
+  for (const child of unguardedChildren) child.kill("SIGKILL");
 }
 
 function killOnExit(child: ChildProcess): void {
-  if (unguarded.add(child).size === 1) process.on("exit", killUnguarded);
+  if (unguardedChildren.add(child).size === 1) process.on("exit", killUnguarded);
   child.once("close", () => {
-    unguarded.delete(child);
-    if (unguarded.size === 0) process.off("exit", killUnguarded);
+    unguardedChildren.delete(child);
+    if (unguardedChildren.size === 0) process.off("exit", killUnguarded);
   });
 }

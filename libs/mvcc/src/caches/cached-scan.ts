@@ -4,10 +4,7 @@ import { isBefore } from "../model/key-range";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
 import type { KeyValueCache } from "./key-value-cache";
 
-/**
- * The number of rows in a chunk. The first chunk has the expected number of rows, or else `first`. Each later
- * one is twice as large, up to `max`.
- */
+/** The number of rows in one chunk of a scan. The first chunk has the number of rows that the caller expects, or else `first`. Each later chunk is twice as large as the previous chunk, up to `max`. */
 const CHUNK_ROWS = { first: 16, max: 256 };
 /** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
@@ -36,91 +33,87 @@ export interface CachedScanDependencies {
 }
 
 /** A scan of the engine over keys that the cache may lack. */
-interface Gap {
+interface CacheGapScan {
   readonly rows: RowIterator;
   readonly to: Uint8Array | undefined;
 }
 
-/**
- * A forward scan of `latest`, in chunks. A chunk comes from the cache if the cache has all its keys.
- * Otherwise it is read from the engine, and may be admitted to the cache. The store must not change during
- * the scan.
- */
+/** A forward scan of the `latest` column, in chunks of rows. A chunk comes from the cache if the cache has all its keys. Otherwise the chunk is read from the storage engine, and may be added to the cache. The store must not change during the scan. */
 export class CachedScan implements RowIterator {
   /** The start of the next chunk; `undefined` if there is none. */
   #nextChunkStart: Uint8Array | undefined;
   #chunk: readonly Row[] = [];
-  #index = 0;
-  #mustCopy = false;
-  #chunkRows: number;
-  #gap: Gap | undefined;
+  #indexInChunk = 0;
+  #mustCopyRows = false;
+  #chunkRowsMax: number;
+  #cacheGapScan: CacheGapScan | undefined;
 
   constructor(
     private readonly bounds: CachedScanBounds,
     private readonly dependencies: CachedScanDependencies,
   ) {
     this.#nextChunkStart = bounds.from;
-    this.#chunkRows = Math.min(Math.max(1, bounds.options.expect ?? CHUNK_ROWS.first), CHUNK_ROWS.max);
+    this.#chunkRowsMax = Math.min(Math.max(1, bounds.options.expect ?? CHUNK_ROWS.first), CHUNK_ROWS.max);
   }
 
   next(): Row | undefined {
-    while (this.#index === this.#chunk.length) {
+    while (this.#indexInChunk === this.#chunk.length) {
       if (this.#nextChunkStart === undefined || !isBefore(this.#nextChunkStart, this.bounds.to))
         return undefined;
       this.#readChunk(this.#nextChunkStart);
     }
-    const row = this.#chunk[this.#index++]!;
-    return this.#mustCopy ? { key: KEY_ARENA.copy(row.key), value: ROW_ARENA.copy(row.value) } : row;
+    const row = this.#chunk[this.#indexInChunk++]!;
+    return this.#mustCopyRows ? { key: KEY_ARENA.copy(row.key), value: ROW_ARENA.copy(row.value) } : row;
   }
 
   seek(key: Uint8Array): void {
-    this.#index = indexOfKey(this.#chunk, key, this.#index);
+    this.#indexInChunk = indexOfKey(this.#chunk, key, this.#indexInChunk);
     if (this.#nextChunkStart === undefined || compareBytes(key, this.#nextChunkStart) <= 0) return;
-    this.#closeGap();
+    this.#closeCacheGapScan();
     this.#nextChunkStart = new Uint8Array(key);
   }
 
   [Symbol.dispose](): void {
-    this.#closeGap();
+    this.#closeCacheGapScan();
   }
 
   #readChunk(from: Uint8Array): void {
     const { cache, isZeroCopy } = this.dependencies;
     const cached =
-      this.#gap === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRows) : undefined;
-    this.#mustCopy = cached !== undefined && !isZeroCopy;
-    this.#index = 0;
-    if (cached === undefined) this.#readGap(from);
+      this.#cacheGapScan === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRowsMax) : undefined;
+    this.#mustCopyRows = cached !== undefined && !isZeroCopy;
+    this.#indexInChunk = 0;
+    if (cached === undefined) this.#readChunkFromEngine(from);
     else {
       this.#chunk = cached.rows;
       this.#nextChunkStart = cached.next;
     }
-    this.#chunkRows = Math.min(2 * this.#chunkRows, CHUNK_ROWS.max);
+    this.#chunkRowsMax = Math.min(2 * this.#chunkRowsMax, CHUNK_ROWS.max);
   }
 
-  #readGap(from: Uint8Array): void {
+  #readChunkFromEngine(from: Uint8Array): void {
     const { engine, cache } = this.dependencies;
     const { options } = this.bounds;
-    if (this.#gap === undefined) {
+    if (this.#cacheGapScan === undefined) {
       const to = cache.gapEnd(from, this.bounds.to);
-      this.#gap = { rows: engine.scan("latest", from, to, options), to };
+      this.#cacheGapScan = { rows: engine.scan("latest", from, to, options), to };
     }
     const chunk: Row[] = [];
     let row: Row | undefined;
-    for (let bytes = 0; chunk.length < this.#chunkRows && bytes < CHUNK_BYTES_MAX;) {
-      row = this.#gap.rows.next();
+    for (let bytes = 0; chunk.length < this.#chunkRowsMax && bytes < CHUNK_BYTES_MAX;) {
+      row = this.#cacheGapScan.rows.next();
       if (row === undefined) break;
       chunk.push(row);
       bytes += row.key.length + row.value.length;
     }
     this.#chunk = chunk;
-    this.#nextChunkStart = row === undefined ? this.#gap.to : successorOf(row.key);
-    if (row === undefined) this.#closeGap();
+    this.#nextChunkStart = row === undefined ? this.#cacheGapScan.to : successorOf(row.key);
+    if (row === undefined) this.#closeCacheGapScan();
     if (options.keysOnly !== true) cache.admitRows(from, this.#nextChunkStart, chunk);
   }
 
-  #closeGap(): void {
-    this.#gap?.rows[Symbol.dispose]();
-    this.#gap = undefined;
+  #closeCacheGapScan(): void {
+    this.#cacheGapScan?.rows[Symbol.dispose]();
+    this.#cacheGapScan = undefined;
   }
 }

@@ -64,14 +64,14 @@ export class CachedView implements ReadView {
    */
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column !== "latest") return this.engine.getMany(column, keys);
-    const cached = keys.map((key) => this.cache.getRow(key));
-    const missedKeys = keys.filter((_key, index) => cached[index] === "unknown");
-    const stored = missedKeys.length === 0 ? [] : this.engine.getMany(column, missedKeys);
+    const cachedRows = keys.map((key) => this.cache.getRow(key));
+    const missedKeys = keys.filter((_key, index) => cachedRows[index] === "unknown");
+    const storedRows = missedKeys.length === 0 ? [] : this.engine.getMany(column, missedKeys);
     let storedIndex = 0;
-    return cached.map((row) => (row === "unknown" ? stored[storedIndex++] : row));
+    return cachedRows.map((row) => (row === "unknown" ? storedRows[storedIndex++] : row));
   }
 
-  /** A forward scan of `latest` must not be used after the store has changed. */
+  /** Scans a key range of a column. The iterator of a forward scan of the `latest` column must not be used after the store has changed. */
   scan(
     column: MvccColumn,
     from: Uint8Array,
@@ -90,8 +90,8 @@ export class CachedView implements ReadView {
   }
 
   /** Applies changes of `latest` to the cache. It must be called for every change before the next read. */
-  applyChanges(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
-    for (const { names } of removed)
+  applyChanges(rows: Iterable<ChangedLatestRow>, removedSpans: readonly RemovedSpan[] = []): void {
+    for (const { names } of removedSpans)
       for (const name of names) this.cache.change(keyFromBinaryString(name, SCRATCH_KEY), undefined);
     for (const { key, row, largeValue } of rows) this.cache.change(key, row, largeValue);
   }

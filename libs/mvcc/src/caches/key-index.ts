@@ -2,7 +2,7 @@ import { compareBytes, crc32, EMPTY_BYTES, equalBytes, successorOf } from "@quor
 import { isBefore } from "../model/key-range";
 import type { Address, Slabs } from "./slabs";
 
-/** The cached keys from `from` up to the start of the next page. */
+/** A leaf of the index's B+-tree. A page has the cached keys from `from` up to the start of the next page. */
 interface Page {
   readonly from: Uint8Array;
   /** The addresses of the page's records, in key order. Only the first `size` are in use. */
@@ -18,7 +18,7 @@ interface Page {
 export interface RecordRun {
   /** The records' addresses. The array is valid until the index changes. */
   readonly addresses: Int32Array;
-  /** Where the rest of the range begins; `undefined` if there is none. */
+  /** The key at which the rest of the requested range begins; `undefined` if the range ends with these records. */
   readonly next: Uint8Array | undefined;
 }
 
@@ -44,7 +44,7 @@ export class KeyIndex {
   /** The length of the common prefix of the two keys in the last comparison. */
   #commonPrefixLength = 0;
 
-  /** @param pageKeys The most keys in a page. At least 4. */
+  /** @param pageKeysMax The maximum number of keys in a page. At least 4. */
   constructor(
     private readonly slabs: Slabs,
     private readonly pageKeys: number,
@@ -56,7 +56,7 @@ export class KeyIndex {
     return this.#bytes;
   }
 
-  /** The record at the cursor, after `find` has found its key. */
+  /** The address of the record at the cursor. Valid only after `find` has returned true. */
   get address(): Address {
     return this.#page.addresses[this.#slot]!;
   }
@@ -65,7 +65,7 @@ export class KeyIndex {
     this.#page.addresses[this.#slot] = address;
   }
 
-  /** True if the index has all keys of the store around the cursor. */
+  /** True if the cursor's page has every key that the store has in the page's key range. */
   get isComplete(): boolean {
     return this.#page.isComplete;
   }
@@ -76,13 +76,13 @@ export class KeyIndex {
    * @returns The addresses of their records.
    */
   clear(): Int32Array[] {
-    const records = this.#pages.map(({ addresses, size }) => addresses.subarray(0, size));
+    const recordAddresses = this.#pages.map(({ addresses, size }) => addresses.subarray(0, size));
     this.#slot = 0;
     this.#pageIndex = 0;
     this.#bytes = 0;
     this.#page = this.#newPage(EMPTY_BYTES, false);
     this.#pages = [this.#page];
-    return records;
+    return recordAddresses;
   }
 
   /**
@@ -100,7 +100,7 @@ export class KeyIndex {
     return false;
   }
 
-  /** Adds a record whose key `find` has just missed. */
+  /** Adds a record to the index. `find` must just have been called for this key, and have returned false. */
   insert(key: Uint8Array, address: Address): void {
     this.#seekInPage(key);
     if (this.#page.size === this.pageKeys) {
@@ -110,18 +110,18 @@ export class KeyIndex {
       this.#seek(key);
     }
     const page = this.#page;
-    shift(page, this.#slot, 1);
+    shiftKeys(page, this.#slot, 1);
     page.addresses[this.#slot] = address;
     page.tags[this.#slot] = hashTag(key);
   }
 
   /** Removes the key that `find` has just found. */
   delete(): void {
-    shift(this.#page, this.#slot + 1, -1);
-    if (this.#page.size <= this.pageKeys / 4) this.#joinNeighbours();
+    shiftKeys(this.#page, this.#slot + 1, -1);
+    if (this.#page.size <= this.pageKeys / 4) this.#mergeWithAdjacentPages();
   }
 
-  /** Records that the store has a key in the cursor's page that the index lacks, or is about to lose. */
+  /** Marks the cursor's page as incomplete: the store has a key in the page's range that the index lacks or is about to evict. */
   markIncomplete(): void {
     this.#page.isComplete = false;
   }
@@ -129,12 +129,12 @@ export class KeyIndex {
   /** Records that the index has all keys of the store from `from` (included) to `to` (excluded). */
   markComplete(from: Uint8Array, to: Uint8Array | undefined): void {
     if (!isBefore(from, to)) return;
-    const first = this.#ensurePageStart(from);
-    const last = (to === undefined ? this.#pages.length : this.#ensurePageStart(to)) - 1;
-    for (let pageIndex = first; pageIndex <= last; pageIndex += 1) this.#pages[pageIndex]!.isComplete = true;
-    for (const pageIndex of [last, first]) {
+    const firstPageIndex = this.#ensurePageStart(from);
+    const lastPageIndex = (to === undefined ? this.#pages.length : this.#ensurePageStart(to)) - 1;
+    for (let pageIndex = firstPageIndex; pageIndex <= lastPageIndex; pageIndex += 1) this.#pages[pageIndex]!.isComplete = true;
+    for (const pageIndex of [lastPageIndex, firstPageIndex]) {
       this.#moveTo(Math.min(pageIndex, this.#pages.length - 1), 0);
-      this.#joinNeighbours();
+      this.#mergeWithAdjacentPages();
     }
   }
 
@@ -148,20 +148,20 @@ export class KeyIndex {
     const { addresses, size, isComplete } = this.#page;
     if (!isComplete) return undefined;
     if (!equalBytes(from, this.#page.from)) this.#seekInPage(from);
-    const start = this.#slot;
-    let end = size;
+    const startSlot = this.#slot;
+    let endSlot = size;
     let next = this.#pages[this.#pageIndex + 1]?.from;
     if (next !== undefined && to !== undefined && equalBytes(to, next)) next = undefined;
     else if (to !== undefined && isBefore(to, next)) {
       this.#seekInPage(to);
-      end = this.#slot;
+      endSlot = this.#slot;
       next = undefined;
     }
-    if (end - start > keysMax) {
-      end = start + keysMax;
-      next = successorOf(this.slabs.key(addresses[end - 1]!));
+    if (endSlot - startSlot > keysMax) {
+      endSlot = startSlot + keysMax;
+      next = successorOf(this.slabs.key(addresses[endSlot - 1]!));
     }
-    return { addresses: addresses.subarray(start, end), next };
+    return { addresses: addresses.subarray(startSlot, endSlot), next };
   }
 
   /** Returns the start of the first complete page after `from`, or `to` if that comes first. */
@@ -188,11 +188,7 @@ export class KeyIndex {
     this.#seekInPage(key);
   }
 
-  /**
-   * Moves the cursor to the start of the key's page. Keys of a store have long common prefixes. The bytes
-   * that the key shares with both bounds of the search are in all keys between them, so they aren't compared
-   * again.
-   */
+  /** Moves the cursor to the start of the key's page, by binary search. Keys often have long common prefixes. If the key shares a prefix with both bounds of the search, all keys between the bounds have that prefix too, so the comparison skips it. */
   #seekPage(key: Uint8Array): void {
     const pages = this.#pages;
     let lowPrefixLength = 0;
@@ -237,10 +233,7 @@ export class KeyIndex {
     );
   }
 
-  /**
-   * Compares the key with `length` bytes of `other` from `start` on. The first `equalLength` bytes of both
-   * are equal.
-   */
+  /** Compares `key` with another key, which is stored in `length` bytes of `other` from `start` on. The caller knows that the first `equalLength` bytes of the two keys are equal. */
   #compare(key: Uint8Array, other: Uint8Array, start: number, length: number, equalLength: number): number {
     const end = Math.min(key.length, length);
     let offset = equalLength;
@@ -266,27 +259,27 @@ export class KeyIndex {
   /** Moves the keys of the cursor's page from `slot` on into a new page, which begins at `from`. */
   #split(slot: number, from: Uint8Array): void {
     const page = this.#page;
-    const upper = this.#newPage(new Uint8Array(from), page.isComplete);
-    moveKeys(page, slot, upper);
-    this.#pages.splice(this.#pageIndex + 1, 0, upper);
+    const upperPage = this.#newPage(new Uint8Array(from), page.isComplete);
+    moveKeys(page, slot, upperPage);
+    this.#pages.splice(this.#pageIndex + 1, 0, upperPage);
   }
 
-  #joinNeighbours(): void {
-    this.#join(this.#pageIndex);
-    if (this.#pageIndex > 0) this.#join(this.#pageIndex - 1);
+  #mergeWithAdjacentPages(): void {
+    this.#mergeWithNextPage(this.#pageIndex);
+    if (this.#pageIndex > 0) this.#mergeWithNextPage(this.#pageIndex - 1);
   }
 
   /** Merges a page with the next one if they have few keys, and both are complete or both incomplete. */
-  #join(pageIndex: number): void {
+  #mergeWithNextPage(pageIndex: number): void {
     const page = this.#pages[pageIndex]!;
-    const next = this.#pages[pageIndex + 1];
-    if (next?.isComplete !== page.isComplete) return;
-    const isEitherEmpty = page.size === 0 || next.size === 0;
-    if (!isEitherEmpty && page.size + next.size > (3 * this.pageKeys) / 4) return;
-    if (this.#page === next) this.#moveTo(pageIndex, page.size + this.#slot);
-    moveKeys(next, 0, page);
+    const nextPage = this.#pages[pageIndex + 1];
+    if (nextPage?.isComplete !== page.isComplete) return;
+    const isEitherEmpty = page.size === 0 || nextPage.size === 0;
+    if (!isEitherEmpty && page.size + nextPage.size > (3 * this.pageKeys) / 4) return;
+    if (this.#page === nextPage) this.#moveTo(pageIndex, page.size + this.#slot);
+    moveKeys(nextPage, 0, page);
     this.#pages.splice(pageIndex + 1, 1);
-    this.#bytes -= pageMemoryBytes(next);
+    this.#bytes -= pageMemoryBytes(nextPage);
   }
 
   #newPage(from: Uint8Array, isComplete: boolean): Page {
@@ -313,12 +306,12 @@ function hashTag(key: Uint8Array): number {
 }
 
 /** Shifts the keys of a page, from `slot` on, by one slot. */
-function shift(page: Page, slot: number, by: 1 | -1): void {
+function shiftKeys(page: Page, slot: number, slotDelta: 1 | -1): void {
   if (slot < page.size) {
-    page.addresses.copyWithin(slot + by, slot, page.size);
-    page.tags.copyWithin(slot + by, slot, page.size);
+    page.addresses.copyWithin(slot + slotDelta, slot, page.size);
+    page.tags.copyWithin(slot + slotDelta, slot, page.size);
   }
-  page.size += by;
+  page.size += slotDelta;
 }
 
 /** Moves the keys of `source` from `slot` on to the end of `target`. */

@@ -26,22 +26,16 @@ import { Slabs, type Address } from "./slabs";
  */
 const SLAB_BYTES = { min: 256, max: 256 * 1024 };
 const SLABS_MIN = 16;
-const PAGE_KEYS = { min: 4, max: 256 };
+const KEYS_PER_INDEX_PAGE = { min: 4, max: 256 };
 
-/**
- * Watermarks, as fractions of the memory limit. Above `full` the cache admits only data that are read
- * repeatedly. Above `evict` it evicts records, and it is cleared if the index alone takes more than `index`.
- */
+/** Watermarks, as fractions of the cache's memory limit. Above `full`, the cache admits only data that are read repeatedly. Above `evict`, it evicts records. The whole cache is then cleared if its key index alone takes more than `index`. */
 const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
 /**
  * The tolerated fragmentation: gaps may take this fraction of the memory of the live records. A lower value
  * would make each write move more records.
  */
-const GAP_FRACTION_MAX = 1 / 3;
-/**
- * How many slabs one `reclaim` call frees at most. It may free this many more for each slab that was filled
- * since the last call.
- */
+const FRAGMENTATION_MAX = 1 / 3;
+/** The maximum number of slabs that one `reclaim` call frees. The maximum rises by the same number for each slab that was filled since the last call. */
 const SLABS_PER_RECLAIM = 4;
 /**
  * How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab
@@ -58,11 +52,8 @@ export interface CachedRows {
   readonly next: Uint8Array | undefined;
 }
 
-/**
- * A cached row whose key and value views are created only when they are read. Most readers need only one of
- * them.
- */
-class RecordRow implements Row {
+/** A cached row that creates the views of its key and its value only when they are accessed. Most readers need only the key or only the value. */
+class LazyCachedRow implements Row {
   constructor(
     private readonly slabs: Slabs,
     private readonly address: Address,
@@ -85,17 +76,11 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /**
-   * The records with large values that writes have replaced since the last `reclaim`. Watchers request these
-   * values next.
-   */
-  readonly #superseded: Address[] = [];
-  /**
-   * The records of `#superseded`, by main and sub revision. They are moved here when the first value is
-   * looked up.
-   */
+  /** The addresses of the records with large values that writes have replaced since the last `reclaim`. They are remembered because watchers are about to request these values. */
+  readonly #supersededAddresses: Address[] = [];
+  /** The addresses of the replaced records, by main revision and sub-revision. The addresses are moved here from `#supersededAddresses` when a replaced value is first looked up. */
   readonly #supersededByRevision = new Map<Revision, Map<number, Address>>();
-  #limit: number;
+  #limitBytes: number;
   #usedBytesAtLastReclaim = 0;
 
   /** @param bytesMax At most 7 GiB. 0 turns the cache off. */
@@ -105,9 +90,9 @@ export class KeyValueCache {
     this.#slabs = new Slabs(slabBytes);
     this.#index = new KeyIndex(
       this.#slabs,
-      Math.min(PAGE_KEYS.max, Math.max(PAGE_KEYS.min, slabBytes / 256)),
+      Math.min(KEYS_PER_INDEX_PAGE.max, Math.max(KEYS_PER_INDEX_PAGE.min, slabBytes / 256)),
     );
-    this.#limit = bytesMax;
+    this.#limitBytes = bytesMax;
   }
 
   /** All memory that the cache holds. */
@@ -117,11 +102,11 @@ export class KeyValueCache {
 
   /** The current memory limit, at most `bytesMax`. `reclaim` releases the memory above it. */
   get limit(): number {
-    return this.#limit;
+    return this.#limitBytes;
   }
 
   set limit(bytes: number) {
-    this.#limit = Math.min(bytes, this.bytesMax);
+    this.#limitBytes = Math.min(bytes, this.bytesMax);
   }
 
   /**
@@ -146,17 +131,17 @@ export class KeyValueCache {
     const rows: Row[] = [];
     // A separate, tight loop lets the CPU fetch many records in parallel.
     for (const address of run.addresses) slabs.markRead(address);
-    for (const address of run.addresses) rows.push(new RecordRow(slabs, address));
+    for (const address of run.addresses) rows.push(new LazyCachedRow(slabs, address));
     return { rows, next: run.next };
   }
 
-  /** True if the cache has all keys around this one. */
+  /** Returns true if the cache has every key of the store in the index page that covers `key`. */
   isCompleteAt(key: Uint8Array): boolean {
     this.#index.find(key);
     return this.#index.isComplete;
   }
 
-  /** Returns the end of the part of a range that must be read from the engine. */
+  /** Returns where the uncached part of a range ends. The keys from `from` up to that end must be read from the storage engine. */
   gapEnd(from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {
     return this.#index.gapEnd(from, to);
   }
@@ -180,8 +165,8 @@ export class KeyValueCache {
   admitRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (!this.#shouldAdmit(from, MISS_KIND.rows, bytes)) return;
-    const areAllAdded = rows.every(({ key, value }) => this.#addRow(key, value));
-    if (areAllAdded && this.#hasCapacity) this.#index.markComplete(from, to);
+    const areAllRowsCached = rows.every(({ key, value }) => this.#addRow(key, value));
+    if (areAllRowsCached && this.#hasCapacity) this.#index.markComplete(from, to);
   }
 
   /**
@@ -196,8 +181,8 @@ export class KeyValueCache {
       const address = this.#findRecord(version);
       if (address === undefined || slabs.hasValue(address)) continue;
       const row = slabs.row(address);
-      if (this.#fits(version.key.length + row.length + values[index]!.length))
-        this.#replace(slabs.add(version.key, row, values[index]!));
+      if (this.#canStoreRecord(version.key.length + row.length + values[index]!.length))
+        this.#replaceRecordAtCursor(slabs.add(version.key, row, values[index]!));
     }
   }
 
@@ -213,23 +198,23 @@ export class KeyValueCache {
     const index = this.#index;
     const oldAddress = index.find(key) ? index.address : undefined;
     const hadValue = oldAddress !== undefined && slabs.hasValue(oldAddress);
-    if (hadValue) this.#superseded.push(oldAddress);
+    if (hadValue) this.#supersededAddresses.push(oldAddress);
     if (row === undefined) {
-      if (oldAddress !== undefined) this.#delete();
+      if (oldAddress !== undefined) this.#deleteRecordAtCursor();
       return;
     }
-    // In a full cache, values that nobody reads would displace the rows, which each write needs.
-    const keepsValue = (hadValue || !this.#isFull) && this.#fits(key.length + row.length + value.length);
-    const cachedValue = keepsValue ? value : EMPTY_BYTES;
+    // A full cache takes no large value for a key that had none cached. Values that nobody reads would displace the small `latest` rows, which every write must look up.
+    const shouldCacheValue = (hadValue || !this.#isFull) && this.#canStoreRecord(key.length + row.length + value.length);
+    const cachedValue = shouldCacheValue ? value : EMPTY_BYTES;
     if (oldAddress !== undefined && cachedValue.length === 0 && slabs.overwrite(oldAddress, row)) return;
-    if (!keepsValue && !this.#fits(key.length + row.length)) {
+    if (!shouldCacheValue && !this.#canStoreRecord(key.length + row.length)) {
       index.markIncomplete();
-      if (oldAddress !== undefined) this.#delete();
+      if (oldAddress !== undefined) this.#deleteRecordAtCursor();
       return;
     }
     const address = slabs.add(key, row, cachedValue);
     if (oldAddress === undefined) index.insert(key, address);
-    else this.#replace(address);
+    else this.#replaceRecordAtCursor(address);
   }
 
   /**
@@ -240,23 +225,23 @@ export class KeyValueCache {
    */
   reclaim(): boolean {
     const slabs = this.#slabs;
-    this.#superseded.length = 0;
+    this.#supersededAddresses.length = 0;
     if (this.#supersededByRevision.size > 0) this.#supersededByRevision.clear();
     if (
-      this.#index.bytes > WATERMARKS.index * this.#limit &&
-      this.#usedBytes > WATERMARKS.evict * this.#limit
+      this.#index.bytes > WATERMARKS.index * this.#limitBytes &&
+      this.#usedBytes > WATERMARKS.evict * this.#limitBytes
     )
       this.#clear();
-    let slabsLeft =
+    let remainingSlabBudget =
       SLABS_PER_RECLAIM * (1 + Math.max(0, slabs.usedBytes - this.#usedBytesAtLastReclaim) / slabs.slabBytes);
-    while (slabsLeft > 0 && this.#freeOneSlab()) slabsLeft -= 1;
+    while (remainingSlabBudget > 0 && this.#freeOneSlab()) remainingSlabBudget -= 1;
     this.#usedBytesAtLastReclaim = slabs.usedBytes;
     const spareBytes = Math.min(
       SPARE_MEMORY.bytesMax,
       Math.max(slabs.slabBytes, SPARE_MEMORY.fraction * slabs.usedBytes),
     );
-    slabs.trim(Math.min(spareBytes, this.#limit - this.#usedBytes));
-    return slabsLeft === 0;
+    slabs.trim(Math.min(spareBytes, this.#limitBytes - this.#usedBytes));
+    return remainingSlabBudget === 0;
   }
 
   get #usedBytes(): number {
@@ -264,39 +249,32 @@ export class KeyValueCache {
   }
 
   get #isFull(): boolean {
-    return this.#slabs.liveBytes + this.#index.bytes >= WATERMARKS.full * this.#limit;
+    return this.#slabs.liveBytes + this.#index.bytes >= WATERMARKS.full * this.#limitBytes;
   }
 
   get #hasCapacity(): boolean {
-    return this.#usedBytes + this.#slabs.slabBytes <= this.#limit;
+    return this.#usedBytes + this.#slabs.slabBytes <= this.#limitBytes;
   }
 
-  #fits(bytes: number): boolean {
+  #canStoreRecord(bytes: number): boolean {
     return this.#hasCapacity && this.#slabs.canStore(bytes);
   }
 
-  /**
-   * The admission policy: a cache that isn't full accepts everything, and a full one only reads that miss
-   * repeatedly.
-   */
-  #shouldAdmit(firstKey: Uint8Array, kind: number, bytes: number): boolean {
+  /** The cache's admission policy. A cache that isn't full accepts the data of every read. A full cache accepts only the data of reads that miss repeatedly. */
+  #shouldAdmit(firstKey: Uint8Array, missKind: number, bytes: number): boolean {
     if (!this.#isFull) return true;
-    return this.#hasCapacity && this.#misses.recordMiss(firstKey, kind, bytes, WATERMARKS.full * this.#limit);
+    return this.#hasCapacity && this.#misses.recordMiss(firstKey, missKind, bytes, WATERMARKS.full * this.#limitBytes);
   }
 
-  /** @returns True if the cache has the key afterwards. */
+  /** Adds a row unless its key is cached already or the row doesn't fit. Returns true if the cache has the key afterwards. */
   #addRow(key: Uint8Array, row: Uint8Array): boolean {
     if (this.#index.find(key)) return true;
-    if (!this.#fits(key.length + row.length)) return false;
+    if (!this.#canStoreRecord(key.length + row.length)) return false;
     this.#index.insert(key, this.#slabs.add(key, row, EMPTY_BYTES));
     return true;
   }
 
-  /**
-   * Moves the cursor to the key, and returns its record if that has exactly this version.
-   *
-   * @returns Its record, if that is of this very version.
-   */
+  /** Moves the index cursor to the key, and returns the address of the key's record if the record has exactly this version. */
   #findRecord({ key, modRevision, value }: ReferringVersion): Address | undefined {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
@@ -309,7 +287,7 @@ export class KeyValueCache {
   }
 
   #findSupersededRecord({ modRevision, value }: ReferringVersion): Address | undefined {
-    for (let address = this.#superseded.pop(); address !== undefined; address = this.#superseded.pop()) {
+    for (let address = this.#supersededAddresses.pop(); address !== undefined; address = this.#supersededAddresses.pop()) {
       const row = this.#slabs.row(address);
       this.#supersededByRevision
         .getOrInsertComputed(modRevisionOfLatest(row), () => new Map())
@@ -319,20 +297,17 @@ export class KeyValueCache {
   }
 
   /** Replaces the record of the key at the cursor. */
-  #replace(address: Address): void {
+  #replaceRecordAtCursor(address: Address): void {
     this.#slabs.remove(this.#index.address);
     this.#index.address = address;
   }
 
-  #delete(): void {
+  #deleteRecordAtCursor(): void {
     this.#slabs.remove(this.#index.address);
     this.#index.delete();
   }
 
-  /**
-   * Empties the cache. This is needed because index pages without records are never evicted singly. They fill
-   * the cache if many small ranges are read that lie far apart.
-   */
+  /** Empties the cache. Eviction frees only records, never the index pages that have no records. Such pages can fill the cache if clients read many small ranges that lie far apart, and only clearing the cache frees them. */
   #clear(): void {
     for (const addresses of this.#index.clear()) for (const address of addresses) this.#slabs.remove(address);
   }
@@ -344,41 +319,38 @@ export class KeyValueCache {
    */
   #freeOneSlab(): boolean {
     const slabs = this.#slabs;
-    const gapBytes = slabs.usedBytes - slabs.slabBytes - slabs.liveBytes;
-    const hasGaps = gapBytes > GAP_FRACTION_MAX * slabs.liveBytes + slabs.slabBytes;
-    if (!hasGaps && this.#usedBytes <= WATERMARKS.evict * this.#limit - slabs.slabBytes) return false;
-    const slab = hasGaps ? slabs.emptiest : slabs.oldest;
+    const fragmentedBytes = slabs.usedBytes - slabs.slabBytes - slabs.liveBytes;
+    const isFragmented = fragmentedBytes > FRAGMENTATION_MAX * slabs.liveBytes + slabs.slabBytes;
+    if (!isFragmented && this.#usedBytes <= WATERMARKS.evict * this.#limitBytes - slabs.slabBytes) return false;
+    const slab = isFragmented ? slabs.emptiest : slabs.oldest;
     if (slab === undefined) return false;
-    slabs.free(slab, hasGaps ? this.#relocate : this.#evictOrRelocate);
+    slabs.free(slab, isFragmented ? this.#relocate : this.#evictOrRelocate);
     return true;
   }
 
   readonly #relocate = (address: Address): void => {
-    const moved = this.#append(address, this.#slabs.value(address));
-    if (this.#slabs.wasRead(address)) this.#slabs.markRead(moved);
+    const newAddress = this.#moveToNewestSlab(address, this.#slabs.value(address));
+    if (this.#slabs.wasRead(address)) this.#slabs.markRead(newAddress);
   };
 
-  /**
-   * Second-chance eviction: a record that was read is moved as it is. Any other loses its value, or is
-   * evicted if it has none.
-   */
+  /** Second-chance eviction: a record that was read is moved unchanged to the newest slab. An unread record loses its large value, or is evicted if it has no large value. */
   readonly #evictOrRelocate = (address: Address): void => {
     const slabs = this.#slabs;
-    if (slabs.wasRead(address)) this.#append(address, slabs.value(address));
-    else if (slabs.hasValue(address)) this.#append(address, EMPTY_BYTES);
+    if (slabs.wasRead(address)) this.#moveToNewestSlab(address, slabs.value(address));
+    else if (slabs.hasValue(address)) this.#moveToNewestSlab(address, EMPTY_BYTES);
     else {
       this.#index.find(slabs.key(address));
       this.#index.markIncomplete();
-      this.#delete();
+      this.#deleteRecordAtCursor();
     }
   };
 
   /** Moves a record into the newest slab. */
-  #append(address: Address, value: Uint8Array): Address {
+  #moveToNewestSlab(address: Address, value: Uint8Array): Address {
     const key = this.#slabs.key(address);
-    const moved = this.#slabs.add(key, this.#slabs.row(address), value);
+    const newAddress = this.#slabs.add(key, this.#slabs.row(address), value);
     this.#index.find(key);
-    this.#replace(moved);
-    return moved;
+    this.#replaceRecordAtCursor(newAddress);
+    return newAddress;
   }
 }

@@ -1,20 +1,13 @@
 import { crc32 } from "@quorate/base";
 
-const SLOTS = 8192;
+const HASH_SLOT_COUNT = 8192;
 
-/**
- * Tracks the recent misses of a full cache, for its admission policy. Rows are worth their memory only if
- * they are read again before the cache would have evicted them. That never holds for a scan that is larger
- * than the cache, so such a scan displaces nothing.
- */
+/** Tracks the recent misses of a full cache, for the cache's admission policy. Rows are worth caching only if they are read again before the cache would have evicted them. This is never true for a scan that is larger than the cache, so such a scan evicts nothing. */
 export class RecentMisses {
   /** The bytes of all misses so far. */
   #missedBytes = 1;
-  /**
-   * The value of `#missedBytes` at each read's last miss, or 0, by the hash of the read's first key. A hash
-   * collision only admits a read too early.
-   */
-  #missedAt: Float64Array | undefined;
+  /** A hash table with the value that `#missedBytes` had at each read's last miss, or 0. The table is indexed by the hash of the read's first key. A hash collision is harmless: the read's rows are only cached too early. */
+  #missedBytesAtLastMiss: Float64Array | undefined;
 
   /**
    * Records a miss, and returns whether it repeats a recent one.
@@ -24,11 +17,11 @@ export class RecentMisses {
    *   `withinBytes`.
    */
   recordMiss(firstKey: Uint8Array, kind: number, bytes: number, withinBytes: number): boolean {
-    const missedAt = (this.#missedAt ??= new Float64Array(SLOTS));
-    const slot = crc32(firstKey, kind) % SLOTS;
-    const previousMiss = missedAt[slot]!;
-    const isRepeated = previousMiss > 0 && this.#missedBytes - previousMiss <= withinBytes;
-    missedAt[slot] = this.#missedBytes;
+    const missedBytesAtLastMiss = (this.#missedBytesAtLastMiss ??= new Float64Array(HASH_SLOT_COUNT));
+    const slot = crc32(firstKey, kind) % HASH_SLOT_COUNT;
+    const missedBytesAtPreviousMiss = missedBytesAtLastMiss[slot]!;
+    const isRepeated = missedBytesAtPreviousMiss > 0 && this.#missedBytes - missedBytesAtPreviousMiss <= withinBytes;
+    missedBytesAtLastMiss[slot] = this.#missedBytes;
     this.#missedBytes += bytes;
     return isRepeated;
   }

@@ -34,8 +34,8 @@ export interface Slab {
  * value. The header has the three lengths. Its first word also has two flags.
  */
 const RECORD_HEADER_BYTES = 12;
-const REMOVED = 1;
-const WAS_READ = 2;
+const FLAG_REMOVED = 1;
+const FLAG_WAS_READ = 2;
 const FLAG_BITS = 2;
 /** The largest record, as a fraction of a slab. Larger records would waste too much at the end of a slab. */
 const RECORD_FRACTION_MAX = 1 / 4;
@@ -50,12 +50,12 @@ const ADDRESS_COUNT = 2 ** 31;
 export class Slabs {
   /** All slabs, indexed by their number. */
   readonly #slabs: (Slab | undefined)[] = [];
-  readonly #freeNumbers: number[] = [];
+  readonly #freeSlabNumbers: number[] = [];
   /** The slabs that take no more records, oldest first. */
-  readonly #closed = new Set<Slab>();
+  readonly #closedSlabs = new Set<Slab>();
   #openSlab: Slab | undefined;
-  /** Freed slabs that wait to be used again. Fresh memory costs a page fault for every 4 KiB. */
-  readonly #spare: Slab[] = [];
+  /** Freed slabs that are kept for reuse, because newly allocated memory costs a page fault for every 4 KiB. */
+  readonly #spareSlabs: Slab[] = [];
   readonly #offsetBits: number;
   readonly #offsetMask: number;
   #liveBytes = 0;
@@ -68,11 +68,11 @@ export class Slabs {
 
   /** The memory of the slabs that have records. */
   get usedBytes(): number {
-    return (this.#closed.size + (this.#openSlab === undefined ? 0 : 1)) * this.slabBytes;
+    return (this.#closedSlabs.size + (this.#openSlab === undefined ? 0 : 1)) * this.slabBytes;
   }
 
   get spareBytes(): number {
-    return this.#spare.length * this.slabBytes;
+    return this.#spareSlabs.length * this.slabBytes;
   }
 
   get liveBytes(): number {
@@ -81,20 +81,20 @@ export class Slabs {
 
   /** The closed slab that was filled first. */
   get oldest(): Slab | undefined {
-    return this.#closed.values().next().value;
+    return this.#closedSlabs.values().next().value;
   }
 
   /** The closed slab with the fewest live bytes. */
   get emptiest(): Slab | undefined {
     let emptiest: Slab | undefined;
-    for (const slab of this.#closed) {
+    for (const slab of this.#closedSlabs) {
       if (slab.liveBytes === 0) return slab;
       if (emptiest === undefined || slab.liveBytes < emptiest.liveBytes) emptiest = slab;
     }
     return emptiest;
   }
 
-  /** True if a record with so many bytes of key, row and value isn't too large. */
+  /** Returns true if a record with this total size of key, row and value is small enough for a slab. */
   canStore(bytes: number): boolean {
     return alignedRecordSize(bytes) <= RECORD_FRACTION_MAX * this.slabBytes;
   }
@@ -105,7 +105,7 @@ export class Slabs {
    * @param value Empty if the record has no large value.
    */
   add(key: Uint8Array, row: Uint8Array, value: Uint8Array): Address {
-    const address = this.#append(alignedRecordSize(key.length + row.length + value.length));
+    const address = this.#allocateRecord(alignedRecordSize(key.length + row.length + value.length));
     const { bytes, words } = this.#openSlab!;
     const wordOffset = address & this.#offsetMask;
     words[wordOffset] = key.length << FLAG_BITS;
@@ -128,7 +128,7 @@ export class Slabs {
     const wordOffset = address & this.#offsetMask;
     if (words[wordOffset + 1] !== row.length || words[wordOffset + 2] !== 0) return false;
     bytes.set(row, 4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS));
-    words[wordOffset]! |= WAS_READ;
+    words[wordOffset]! |= FLAG_WAS_READ;
     return true;
   }
 
@@ -136,7 +136,7 @@ export class Slabs {
     const slab = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
     const size = storedRecordSize(slab.words, wordOffset);
-    slab.words[wordOffset]! |= REMOVED;
+    slab.words[wordOffset]! |= FLAG_REMOVED;
     slab.liveBytes -= size;
     this.#liveBytes -= size;
   }
@@ -171,12 +171,7 @@ export class Slabs {
     );
   }
 
-  /**
-   * Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row
-   * refers.
-   *
-   * @returns `undefined` if the record lacks the large value of its row.
-   */
+  /** Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row refers. */
   keyValue(address: Address): PackedKeyValue | undefined {
     const { bytes, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
@@ -211,11 +206,11 @@ export class Slabs {
   }
 
   markRead(address: Address): void {
-    this.#slabOf(address).words[address & this.#offsetMask]! |= WAS_READ;
+    this.#slabOf(address).words[address & this.#offsetMask]! |= FLAG_WAS_READ;
   }
 
   wasRead(address: Address): boolean {
-    return (this.#slabOf(address).words[address & this.#offsetMask]! & WAS_READ) !== 0;
+    return (this.#slabOf(address).words[address & this.#offsetMask]! & FLAG_WAS_READ) !== 0;
   }
 
   /**
@@ -230,20 +225,20 @@ export class Slabs {
       slab.liveBytes > 0 && 4 * wordOffset < usedBytes;
       wordOffset += storedRecordSize(words, wordOffset) / 4
     )
-      if ((words[wordOffset]! & REMOVED) === 0) evacuate((number << this.#offsetBits) | wordOffset);
+      if ((words[wordOffset]! & FLAG_REMOVED) === 0) evacuate((number << this.#offsetBits) | wordOffset);
     invariant(slab.liveBytes === 0, "a slab is freed without live records");
-    this.#closed.delete(slab);
+    this.#closedSlabs.delete(slab);
     slab.usedBytes = 0;
-    this.#spare.push(slab);
+    this.#spareSlabs.push(slab);
   }
 
   /** Returns the spare slabs beyond `bytesMax` to the allocator. */
   trim(bytesMax: number): void {
-    while (this.#spare.length > 0 && this.spareBytes > bytesMax) {
-      const { number, memory } = this.#spare.pop()!;
+    while (this.#spareSlabs.length > 0 && this.spareBytes > bytesMax) {
+      const { number, memory } = this.#spareSlabs.pop()!;
       this.#slabs[number] = undefined;
-      this.#freeNumbers.push(number);
-      memory.transfer(0); // frees it now, and not at the next full collection
+      this.#freeSlabNumbers.push(number);
+      memory.transfer(0); // frees the memory now, instead of at the next full garbage collection
     }
   }
 
@@ -251,10 +246,10 @@ export class Slabs {
     return this.#slabs[address >>> this.#offsetBits]!;
   }
 
-  #append(size: number): Address {
+  #allocateRecord(size: number): Address {
     if (this.#openSlab === undefined || this.#openSlab.usedBytes + size > this.slabBytes) {
-      if (this.#openSlab !== undefined) this.#closed.add(this.#openSlab);
-      this.#openSlab = this.#spare.pop() ?? this.#allocate();
+      if (this.#openSlab !== undefined) this.#closedSlabs.add(this.#openSlab);
+      this.#openSlab = this.#spareSlabs.pop() ?? this.#allocateSlab();
     }
     const slab = this.#openSlab;
     const address = (slab.number << this.#offsetBits) | (slab.usedBytes >>> 2);
@@ -264,24 +259,24 @@ export class Slabs {
     return address;
   }
 
-  #allocate(): Slab {
-    const number = this.#freeNumbers.pop() ?? this.#slabs.length;
-    invariant((number + 1) * (this.slabBytes / 4) <= ADDRESS_COUNT, "the slabs have at most 8 GiB");
+  #allocateSlab(): Slab {
+    const slabNumber = this.#freeSlabNumbers.pop() ?? this.#slabs.length;
+    invariant((slabNumber + 1) * (this.slabBytes / 4) <= ADDRESS_COUNT, "the slabs have at most 8 GiB");
     const memory = new ArrayBuffer(this.slabBytes);
     const slab = {
-      number,
+      number: slabNumber,
       memory,
       bytes: Buffer.from(memory),
       words: new Uint32Array(memory),
       usedBytes: 0,
       liveBytes: 0,
     };
-    this.#slabs[number] = slab;
+    this.#slabs[slabNumber] = slab;
     return slab;
   }
 }
 
-/** The size of a record with this content, in whole words. */
+/** Returns the size in bytes of a record with its header, rounded up to a multiple of 32-bit words. */
 function alignedRecordSize(contentBytes: number): number {
   return (RECORD_HEADER_BYTES + contentBytes + 3) & ~3;
 }

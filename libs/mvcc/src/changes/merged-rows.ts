@@ -12,13 +12,13 @@ export interface BatchCost {
 }
 
 export interface MergedScan {
-  /** The bounds of the scan that returned `base`. */
+  /** The lower bound of the scan of stored rows. `to` is the upper bound. */
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly reverse: boolean;
-  /** The keys that a bulk deletion has removed from `base`. They have no entry among the changed rows. */
+  /** The keys that a bulk deletion has removed from the stored rows. These keys have no entry among the batch's changed rows. */
   readonly removed?: RemovedKeys | undefined;
-  /** The batch's cost, to which the scan adds each row. */
+  /** The counters of the work that the apply batch has done. The scan adds each row that it visits. */
   readonly cost: BatchCost;
 }
 
@@ -27,80 +27,80 @@ export interface MergedScan {
  * while it is in use.
  */
 export class MergedRows implements RowIterator {
-  readonly #base: RowIterator;
+  readonly #storedRows: RowIterator;
   readonly #changes: SortedRows<ChangedRow>;
-  readonly #scan: MergedScan;
-  #link: Link<ChangedRow> | undefined;
-  #baseRow: Row | undefined;
-  #isBaseRowLoaded = false;
+  readonly #scanOptions: MergedScan;
+  #nextChangeLink: Link<ChangedRow> | undefined;
+  #storedRow: Row | undefined;
+  #isStoredRowLoaded = false;
 
-  /** @param base The scan of the stored rows. This iterator closes it when it is disposed. */
-  constructor(base: RowIterator, changes: SortedRows<ChangedRow>, scan: MergedScan) {
-    this.#base = base;
+  /** @param storedRows The scan of the stored rows. This iterator closes it when it is disposed. */
+  constructor(storedRows: RowIterator, changes: SortedRows<ChangedRow>, scan: MergedScan) {
+    this.#storedRows = storedRows;
     this.#changes = changes;
-    this.#scan = scan;
-    this.#link = scan.reverse ? changes.before(scan.to) : changes.from(scan.from);
+    this.#scanOptions = scan;
+    this.#nextChangeLink = scan.reverse ? changes.before(scan.to) : changes.from(scan.from);
   }
 
   next(): Row | undefined {
-    const row = this.#next();
-    if (row !== undefined) this.#scan.cost.bytes += row.key.length + row.value.length;
+    const row = this.#nextMergedRow();
+    if (row !== undefined) this.#scanOptions.cost.bytes += row.key.length + row.value.length;
     return row;
   }
 
-  #next(): Row | undefined {
-    const { cost, removed, reverse } = this.#scan;
+  #nextMergedRow(): Row | undefined {
+    const { cost, removed, reverse } = this.#scanOptions;
     for (;;) {
       cost.rows += 1;
-      if (!this.#isBaseRowLoaded) {
-        this.#baseRow = this.#base.next();
-        if (this.#baseRow !== undefined && removed?.has(this.#baseRow.key) === true) continue;
-        this.#isBaseRowLoaded = true;
+      if (!this.#isStoredRowLoaded) {
+        this.#storedRow = this.#storedRows.next();
+        if (this.#storedRow !== undefined && removed?.has(this.#storedRow.key) === true) continue;
+        this.#isStoredRowLoaded = true;
       }
       const link = this.#linkInBounds();
-      if (link === undefined) return this.#takeBaseRow();
-      const order = this.#baseRow === undefined ? 1 : this.#compareKeys(this.#baseRow.key, link.key);
-      if (order < 0) return this.#takeBaseRow();
-      if (order === 0) this.#isBaseRowLoaded = false; // the change replaces this row
-      this.#link = reverse ? link.previous : link.next;
+      if (link === undefined) return this.#takeStoredRow();
+      const comparison = this.#storedRow === undefined ? 1 : this.#compareKeys(this.#storedRow.key, link.key);
+      if (comparison < 0) return this.#takeStoredRow();
+      if (comparison === 0) this.#isStoredRowLoaded = false; // the change replaces this row
+      this.#nextChangeLink = reverse ? link.previous : link.next;
       const { row } = link.change;
       if (row !== undefined) return { key: link.key, value: row };
     }
   }
 
   seek(key: Uint8Array): void {
-    if (this.#link !== undefined && this.#compareKeys(this.#link.key, key) < 0)
-      this.#link = this.#scan.reverse ? this.#changes.before(successorOf(key)) : this.#changes.from(key);
-    // The base has already returned this row, so a seek there would lose it.
+    if (this.#nextChangeLink !== undefined && this.#compareKeys(this.#nextChangeLink.key, key) < 0)
+      this.#nextChangeLink = this.#scanOptions.reverse ? this.#changes.before(successorOf(key)) : this.#changes.from(key);
+    // If the prefetched stored row is at or after `key`, don't seek the underlying iterator. That iterator has already returned the row, so a seek would lose it.
     if (
-      this.#isBaseRowLoaded &&
-      (this.#baseRow === undefined || this.#compareKeys(this.#baseRow.key, key) >= 0)
+      this.#isStoredRowLoaded &&
+      (this.#storedRow === undefined || this.#compareKeys(this.#storedRow.key, key) >= 0)
     )
       return;
-    this.#base.seek(key);
-    this.#isBaseRowLoaded = false;
+    this.#storedRows.seek(key);
+    this.#isStoredRowLoaded = false;
   }
 
   [Symbol.dispose](): void {
-    this.#base[Symbol.dispose]();
+    this.#storedRows[Symbol.dispose]();
   }
 
   /** Compares in the direction of the scan. */
   #compareKeys(a: Uint8Array, b: Uint8Array): number {
-    return this.#scan.reverse ? compareBytes(b, a) : compareBytes(a, b);
+    return this.#scanOptions.reverse ? compareBytes(b, a) : compareBytes(a, b);
   }
 
   #linkInBounds(): Link<ChangedRow> | undefined {
-    const { from, to, reverse } = this.#scan;
-    const link = this.#link;
+    const { from, to, reverse } = this.#scanOptions;
+    const link = this.#nextChangeLink;
     if (link === undefined) return undefined;
     if (reverse) return compareBytes(link.key, from) >= 0 ? link : undefined;
     return to === undefined || compareBytes(link.key, to) < 0 ? link : undefined;
   }
 
-  #takeBaseRow(): Row | undefined {
-    const head = this.#baseRow;
-    if (head !== undefined) this.#isBaseRowLoaded = false;
-    return head;
+  #takeStoredRow(): Row | undefined {
+    const storedRow = this.#storedRow;
+    if (storedRow !== undefined) this.#isStoredRowLoaded = false;
+    return storedRow;
   }
 }

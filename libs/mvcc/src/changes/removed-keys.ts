@@ -6,11 +6,11 @@ import type { Revision } from "../model/types";
 export interface RemovedSpan {
   /** The keys as binary strings. */
   readonly names: readonly string[];
-  /** The bytes of each key with its value. */
+  /** For each key, the size in bytes of the key and its value. */
   readonly liveBytes: readonly number[];
 }
 
-interface Span extends RemovedSpan {
+interface RemovedSpanAtRevision extends RemovedSpan {
   readonly main: Revision;
 }
 
@@ -19,19 +19,13 @@ interface Span extends RemovedSpan {
  * because creating an object for each of some hundred thousand keys takes longer than deleting them.
  */
 export class RemovedKeys {
-  readonly #spans: Span[] = [];
+  readonly #spans: RemovedSpanAtRevision[] = [];
   /** The keys of the deletion that is in progress. */
-  #names: string[] = [];
-  #liveBytes: number[] = [];
-  /**
-   * The deleted keys that a later command of the batch has touched. Each of them was materialized: it now has
-   * a `LatestEntry`.
-   */
-  readonly #materialized = new Set<string>();
-  /**
-   * The revision that deleted each key. Filled only when a key between the bounds is looked up. After most
-   * large deletions none is.
-   */
+  #pendingKeyStrings: string[] = [];
+  #pendingLiveBytes: number[] = [];
+  /** The bulk-deleted keys that a later command of the same batch has accessed. Each of these keys is "materialized": it now has its own `LatestEntry` object. */
+  readonly #materializedKeys = new Set<string>();
+  /** The revision that deleted each key. The map is filled lazily, when a key between the lowest and the highest deleted key is looked up. After most large deletions, no such lookup happens. */
   readonly #deleteRevisions = new Map<string, Revision>();
   #indexedSpanCount = 0;
   /** The lowest and the highest key of the finished deletions. */
@@ -41,25 +35,25 @@ export class RemovedKeys {
    * Adds a key to the deletion that is in progress. Keys must come in order, and `finish` must follow the
    * last one.
    */
-  add(name: string, liveBytes: number): void {
-    this.#names.push(name);
-    this.#liveBytes.push(liveBytes);
+  add(keyString: string, liveBytes: number): void {
+    this.#pendingKeyStrings.push(keyString);
+    this.#pendingLiveBytes.push(liveBytes);
   }
 
   /** Ends the deletion that is in progress. Lookups find its keys from now on. */
-  finish(main: Revision): void {
-    const names = this.#names;
+  finish(deleteRevision: Revision): void {
+    const names = this.#pendingKeyStrings;
     if (names.length === 0) return;
-    const first = binaryStringToBytes(names[0]!);
-    const last = binaryStringToBytes(names.at(-1)!);
-    const { lowest = first, highest = last } = this.#bounds ?? {};
+    const firstKey = binaryStringToBytes(names[0]!);
+    const lastKey = binaryStringToBytes(names.at(-1)!);
+    const { lowest = firstKey, highest = lastKey } = this.#bounds ?? {};
     this.#bounds = {
-      lowest: compareBytes(first, lowest) < 0 ? first : lowest,
-      highest: compareBytes(last, highest) > 0 ? last : highest,
+      lowest: compareBytes(firstKey, lowest) < 0 ? firstKey : lowest,
+      highest: compareBytes(lastKey, highest) > 0 ? lastKey : highest,
     };
-    this.#spans.push({ names, liveBytes: this.#liveBytes, main });
-    this.#names = [];
-    this.#liveBytes = [];
+    this.#spans.push({ names, liveBytes: this.#pendingLiveBytes, main: deleteRevision });
+    this.#pendingKeyStrings = [];
+    this.#pendingLiveBytes = [];
   }
 
   /** True if a range may contain some of the deleted keys. */
@@ -68,27 +62,27 @@ export class RemovedKeys {
     return bounds !== undefined && compareBytes(bounds.highest, from) >= 0 && isBefore(bounds.lowest, to);
   }
 
-  /** True if the key was deleted, even if it was materialized since. */
+  /** Returns true if a bulk deletion removed the key, even if a later command has given the key a `LatestEntry`. */
   has(key: Uint8Array): boolean {
     return this.#findDeleteRevision(key) !== undefined;
   }
 
   /**
-   * Records that the key gets a `LatestEntry`.
+   * Records that a bulk-deleted key gets its own `LatestEntry` object, because a later command accesses the key.
    *
    * @returns The revision that deleted the key; `undefined` if no bulk deletion did.
    */
   markMaterialized(key: Uint8Array): Revision | undefined {
-    const main = this.#findDeleteRevision(key);
-    if (main !== undefined) this.#materialized.add(binaryString(key));
-    return main;
+    const deleteRevision = this.#findDeleteRevision(key);
+    if (deleteRevision !== undefined) this.#materializedKeys.add(binaryString(key));
+    return deleteRevision;
   }
 
-  /** The deleted keys that were not materialized, grouped by deletion. */
-  get spans(): readonly Span[] {
-    if (this.#materialized.size === 0) return this.#spans;
+  /** The bulk-deleted keys that have no `LatestEntry` object of their own, grouped by deletion. */
+  get spans(): readonly RemovedSpanAtRevision[] {
+    if (this.#materializedKeys.size === 0) return this.#spans;
     return this.#spans.flatMap(({ names, liveBytes, main }) => {
-      const isRemaining = (_each: unknown, index: number): boolean => !this.#materialized.has(names[index]!);
+      const isRemaining = (_element: unknown, index: number): boolean => !this.#materializedKeys.has(names[index]!);
       const remaining = { names: names.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main };
       return remaining.names.length === 0 ? [] : remaining;
     });

@@ -24,7 +24,7 @@ export function keyCountDelta({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   return stored ? -1 : 1;
 }
 
-/** A changed row with its neighbours in key order. It stays valid when rows are added. */
+/** A node of the doubly linked list of changed rows, in key order. The node stays valid when rows are added. */
 export interface Link<T> {
   readonly key: Uint8Array;
   readonly change: T;
@@ -32,7 +32,7 @@ export interface Link<T> {
   next: Link<T> | undefined;
 }
 
-/** A page with more links is split, so that an insert moves few of them. */
+/** The maximum number of list nodes in a page. A larger page is split, so that an insert shifts few array elements. */
 const PAGE_LINKS_MAX = 256;
 
 interface Page<T> {
@@ -63,19 +63,19 @@ export class SortedRows<T extends ChangedRow> {
 
   /** The first row at or after `key`. */
   from(key: Uint8Array): Link<T> | undefined {
-    this.#sort();
+    this.#sortNewRows();
     const { links } = this.#pages[this.#findPageIndex(key)]!;
     return links[indexOfKey(links, key)] ?? links.at(-1)?.next;
   }
 
   /** The last row before `key`; the last of all if `key` is `undefined`. */
   before(key: Uint8Array | undefined): Link<T> | undefined {
-    this.#sort();
-    const next = key && this.from(key);
-    return next === undefined ? this.#last : next.previous;
+    this.#sortNewRows();
+    const nextLink = key && this.from(key);
+    return nextLink === undefined ? this.#last : nextLink.previous;
   }
 
-  #sort(): void {
+  #sortNewRows(): void {
     for (; this.#sortedCount < this.#rows.length; this.#sortedCount += 1)
       this.#insert(this.#rows[this.#sortedCount]!);
   }
@@ -92,8 +92,8 @@ export class SortedRows<T extends ChangedRow> {
     else next.previous = link;
     links.splice(index, 0, link);
     if (links.length <= PAGE_LINKS_MAX) return;
-    const upper = links.splice(PAGE_LINKS_MAX / 2);
-    this.#pages.splice(pageIndex + 1, 0, { key: upper[0]!.key, links: upper });
+    const upperHalf = links.splice(PAGE_LINKS_MAX / 2);
+    this.#pages.splice(pageIndex + 1, 0, { key: upperHalf[0]!.key, links: upperHalf });
   }
 
   /** Index of the last page that begins before `key`, or of the first page. */

@@ -8,30 +8,27 @@ export interface KeyTotals {
   bytes: number;
 }
 
-/** The keys from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+/** A key range with its key count. The range goes from `from` (included) to `to` (excluded; `undefined` means no upper end). */
 export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /**
-   * The number of keys that the segment had when it was read. It is above the usual size if its keys are too
-   * long to be boundaries.
-   */
+  /** The number of keys that this key range had when its keys were read. The number exceeds the target size of a range if the keys are too long to serve as range boundaries. */
   readonly readCount?: number;
 }
 
 /** A range without keys. */
 export type Gap = Readonly<Record<"from" | "to", Uint8Array>>;
 
-/** A segment, or a part of the key space that isn't counted yet. */
+/** A part of the key space: either a segment (a key range whose keys are counted), or a range that isn't counted yet. */
 export interface KeySpaceRegion {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly segment: Segment | undefined;
 }
 
-/** The heap memory of a segment, without the bytes of its boundary key. */
+/** The heap memory of one segment (a counted key range), without the bytes of its boundary key. */
 const SEGMENT_OVERHEAD_BYTES = 300;
-/** The upper limit for the usual size of a segment. Larger segments would save no reads. */
+/** The upper limit for the target number of keys in a segment (a counted key range). Larger segments would save no reads. */
 const SEGMENT_KEYS_MAX = 1 << 30;
 
 /**
@@ -40,52 +37,52 @@ const SEGMENT_KEYS_MAX = 1 << 30;
  */
 export class CountedSegments {
   readonly #bytesMax: number;
-  readonly #segmentKeysMin: number;
-  #segmentKeys: number;
-  /** In key order. */
+  readonly #targetKeysPerSegmentMin: number;
+  #targetKeysPerSegment: number;
+  /** The counted key ranges, in key order. */
   #segments: Segment[] = [];
-  #bytes = 0;
+  #memoryBytes = 0;
   /** The last changed segment. It is tried first, because keys often change in order. */
-  #lastChanged: Segment | undefined;
+  #lastChangedSegment: Segment | undefined;
 
   constructor({ bytesMax, segmentKeys }: { readonly bytesMax: number; readonly segmentKeys: number }) {
     this.#bytesMax = bytesMax;
-    this.#segmentKeysMin = segmentKeys;
-    this.#segmentKeys = segmentKeys;
+    this.#targetKeysPerSegmentMin = segmentKeys;
+    this.#targetKeysPerSegment = segmentKeys;
   }
 
-  /** The usual size of a segment. It doubles when there are too many segments. */
+  /** The target number of keys in a segment (a counted key range). The target doubles when the segments take too much memory. */
   get segmentKeys(): number {
-    return this.#segmentKeys;
+    return this.#targetKeysPerSegment;
   }
 
-  /** Returns the segment that contains `key`, if there is one. */
+  /** Returns the segment (counted key range) that contains `key`, if there is one. */
   findSegment(key: Uint8Array): Segment | undefined {
     const segment = this.#segments[this.#indexAfter(key) - 1];
     return segment !== undefined && isBefore(key, segment.to) ? segment : undefined;
   }
 
-  /** The start of the first segment after `key`. */
+  /** Returns the start key of the first segment (counted key range) that begins after `key`. */
   nextSegmentStart(key: Uint8Array): Uint8Array | undefined {
     return this.#segments[this.#indexAfter(key)]?.from;
   }
 
-  /** The keys in a range; `undefined` unless segments cover exactly this range. */
+  /** Returns the number and the bytes of the keys in a range, by adding up its segments (counted key ranges). Returns `undefined` unless the segments cover exactly this range. */
   sum(from: Uint8Array, to: Uint8Array | undefined): KeyTotals | undefined {
     const segments = this.#segments;
-    const first = this.#indexAfter(from) - 1;
-    const end = to === undefined ? segments.length : this.#indexAt(to);
-    const head = segments[first];
-    const last = segments[end - 1];
-    if (head === undefined || last === undefined || first >= end) return undefined;
-    if (!equalBytes(head.from, from) || !isSameBoundary(last.to, to)) return undefined;
-    let { count, bytes } = head;
-    for (let index = first + 1; index < end; index += 1) {
+    const firstIndex = this.#indexAfter(from) - 1;
+    const endIndex = to === undefined ? segments.length : this.#indexAtOrAfter(to);
+    const firstSegment = segments[firstIndex];
+    const lastSegment = segments[endIndex - 1];
+    if (firstSegment === undefined || lastSegment === undefined || firstIndex >= endIndex) return undefined;
+    if (!equalBytes(firstSegment.from, from) || !isSameBoundary(lastSegment.to, to)) return undefined;
+    let { count, bytes } = firstSegment;
+    for (let index = firstIndex + 1; index < endIndex; index += 1) {
       const segment = segments[index]!;
       const boundary = segments[index - 1]!.to!;
       if (segment.from !== boundary) {
         if (!equalBytes(segment.from, boundary)) return undefined;
-        segment.from = boundary; // so that the next call needs no comparison
+        segment.from = boundary; // share one array, so that the next call needs no byte comparison
       }
       count += segment.count;
       bytes += segment.bytes;
@@ -94,12 +91,12 @@ export class CountedSegments {
   }
 
   /**
-   * Skips the whole segments, from the boundary `from` on, that fit into `bytes`.
+   * Advances from the segment boundary `from` over consecutive segments (counted key ranges), as long as their total size fits into `bytes`.
    *
-   * @returns The next boundary, and the bytes that are left.
+   * @returns The boundary that was reached, and the part of `bytes` that is left.
    */
   skip(from: Uint8Array, bytes: number): { readonly from: Uint8Array; readonly bytes: number } {
-    for (let index = this.#indexAt(from); ; index += 1) {
+    for (let index = this.#indexAtOrAfter(from); ; index += 1) {
       const segment = this.#segments[index];
       if (segment?.to === undefined || segment.bytes > bytes || !isSameBoundary(segment.from, from))
         return { from, bytes };
@@ -108,16 +105,13 @@ export class CountedSegments {
     }
   }
 
-  /**
-   * Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments
-   * cover exactly this range.
-   */
-  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): RangeTail | undefined {
+  /** Returns the end of a range that contains its last `keyCount` keys, rounded up to whole segments (counted key ranges). Returns `undefined` unless the segments cover exactly the given range. */
+  tail(from: Uint8Array, to: Uint8Array | undefined, keyCount: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
-    const first = this.#indexAt(from);
-    const end = to === undefined ? this.#segments.length : this.#indexAt(to);
-    for (let index = end - 1; index >= first && tail.count < keys; index -= 1) {
+    const firstIndex = this.#indexAtOrAfter(from);
+    const endIndex = to === undefined ? this.#segments.length : this.#indexAtOrAfter(to);
+    for (let index = endIndex - 1; index >= firstIndex && tail.count < keyCount; index -= 1) {
       const segment = this.#segments[index]!;
       if (segment.count === 0) continue;
       if (tail.count === 0) tail.to = segment.to;
@@ -127,16 +121,16 @@ export class CountedSegments {
     return tail;
   }
 
-  /** Returns the run of empty segments that begins with the segment of `key`, or with the next one. */
+  /** Returns a key range that is known to have no keys. The range consists of consecutive empty segments, and begins with the segment that contains `key` or with the following segment. */
   gapNear(key: Uint8Array): Gap | undefined {
     let index = this.#indexAfter(key) - 1;
     if (this.findSegment(key)?.count !== 0) index += 1;
-    let gap: Gap | undefined;
-    for (let next = this.#segments[index]; next?.count === 0; next = this.#segments[(index += 1)]) {
-      if (next.to === undefined || (gap !== undefined && !isSameBoundary(gap.to, next.from))) break;
-      gap = { from: gap?.from ?? next.from, to: next.to };
+    let emptyRange: Gap | undefined;
+    for (let segment = this.#segments[index]; segment?.count === 0; segment = this.#segments[(index += 1)]) {
+      if (segment.to === undefined || (emptyRange !== undefined && !isSameBoundary(emptyRange.to, segment.from))) break;
+      emptyRange = { from: emptyRange?.from ?? segment.from, to: segment.to };
     }
-    return gap;
+    return emptyRange;
   }
 
   /** Adds adjacent segments, given in key order. They must not overlap existing ones. */
@@ -146,7 +140,7 @@ export class CountedSegments {
 
   /** Replaces a segment by adjacent segments that cover the same range. */
   replace(segment: Segment, segments: readonly Segment[]): void {
-    this.#bytes -= segmentMemoryBytes(segment);
+    this.#memoryBytes -= segmentMemoryBytes(segment);
     this.#insert(this.#indexAfter(segment.from) - 1, 1, segments);
   }
 
@@ -156,14 +150,14 @@ export class CountedSegments {
    * @returns That segment; `undefined` if the key's range isn't counted yet.
    */
   change(key: Uint8Array, countDelta: number, bytesDelta: number): Segment | undefined {
-    const last = this.#lastChanged;
-    const isInLastSegment = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
-    const segment = isInLastSegment ? last : this.findSegment(key);
+    const lastChangedSegment = this.#lastChangedSegment;
+    const isInLastSegment = lastChangedSegment !== undefined && compareBytes(lastChangedSegment.from, key) <= 0 && isBefore(key, lastChangedSegment.to);
+    const segment = isInLastSegment ? lastChangedSegment : this.findSegment(key);
     if (segment !== undefined) {
       segment.count += countDelta;
       segment.bytes += bytesDelta;
     }
-    this.#lastChanged = segment;
+    this.#lastChangedSegment = segment;
     return segment;
   }
 
@@ -184,49 +178,49 @@ export class CountedSegments {
    * that this happens rarely.
    */
   enforceMemoryLimit(): void {
-    if (this.#bytes <= this.#bytesMax) return;
+    if (this.#memoryBytes <= this.#bytesMax) return;
     for (;;) {
-      this.#join();
-      if (this.#bytes <= this.#bytesMax / 2) return;
-      if (this.#segmentKeys >= SEGMENT_KEYS_MAX) break;
-      this.#segmentKeys *= 2;
+      this.#mergeAdjacentSegments();
+      if (this.#memoryBytes <= this.#bytesMax / 2) return;
+      if (this.#targetKeysPerSegment >= SEGMENT_KEYS_MAX) break;
+      this.#targetKeysPerSegment *= 2;
     }
-    // The segments have gaps between them and can't be joined, so all are dropped.
+    // The segments aren't adjacent and can't be merged any further, so all of them are dropped.
     this.#segments = [];
-    this.#bytes = 0;
-    this.#segmentKeys = this.#segmentKeysMin;
+    this.#memoryBytes = 0;
+    this.#targetKeysPerSegment = this.#targetKeysPerSegmentMin;
   }
 
-  #join(): void {
-    const joined: Segment[] = [];
-    this.#bytes = 0;
-    this.#lastChanged = undefined;
-    let last: Segment | undefined;
+  #mergeAdjacentSegments(): void {
+    const mergedSegments: Segment[] = [];
+    this.#memoryBytes = 0;
+    this.#lastChangedSegment = undefined;
+    let previous: Segment | undefined;
     for (const segment of this.#segments) {
-      const fits = last !== undefined && last.count + segment.count <= this.#segmentKeys;
-      if (fits && last!.to !== undefined && isSameBoundary(last!.to, segment.from)) {
-        last = {
-          from: last!.from,
+      const fitsIntoPrevious = previous !== undefined && previous.count + segment.count <= this.#targetKeysPerSegment;
+      if (fitsIntoPrevious && previous!.to !== undefined && isSameBoundary(previous!.to, segment.from)) {
+        previous = {
+          from: previous!.from,
           to: segment.to,
-          count: last!.count + segment.count,
-          bytes: last!.bytes + segment.bytes,
+          count: previous!.count + segment.count,
+          bytes: previous!.bytes + segment.bytes,
         };
-        joined[joined.length - 1] = last;
+        mergedSegments[mergedSegments.length - 1] = previous;
       } else {
-        last = segment;
-        joined.push(segment);
+        previous = segment;
+        mergedSegments.push(segment);
       }
     }
-    for (const segment of joined) this.#bytes += segmentMemoryBytes(segment);
-    this.#segments = joined;
+    for (const segment of mergedSegments) this.#memoryBytes += segmentMemoryBytes(segment);
+    this.#segments = mergedSegments;
   }
 
-  #insert(index: number, replaced: number, segments: readonly Segment[]): void {
-    const following = this.#segments.splice(index).slice(replaced);
+  #insert(index: number, replacedCount: number, segments: readonly Segment[]): void {
+    const followingSegments = this.#segments.splice(index).slice(replacedCount);
     pushAll(this.#segments, segments);
-    pushAll(this.#segments, following);
-    for (const segment of segments) this.#bytes += segmentMemoryBytes(segment);
-    this.#lastChanged = undefined;
+    pushAll(this.#segments, followingSegments);
+    for (const segment of segments) this.#memoryBytes += segmentMemoryBytes(segment);
+    this.#lastChangedSegment = undefined;
   }
 
   /** Index of the first segment that begins after `key`. */
@@ -235,7 +229,7 @@ export class CountedSegments {
   }
 
   /** Index of the first segment that begins at or after `key`. */
-  #indexAt(key: Uint8Array): number {
+  #indexAtOrAfter(key: Uint8Array): number {
     return this.#search((from) => compareBytes(from, key) < 0);
   }
 

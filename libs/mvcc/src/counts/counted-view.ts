@@ -23,7 +23,7 @@ export interface CountedViewOptions {
    * within milliseconds.
    */
   readonly bytesMax?: number;
-  /** See `KeyCountsOptions`. */
+  /** The target number of keys in each key range whose count is cached. See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
   /**
    * Is called for each key that is counted or created, and so for every key once all are counted. The key is
@@ -34,9 +34,7 @@ export interface CountedViewOptions {
 
 /** The additional memory for the counts at past revisions, as a fraction of `bytesMax`. */
 const PAST_COUNTS_FRACTION = 1 / 2;
-/**
- * How many keys the first page of a paginated list reads at most, to compute the count for the later pages.
- */
+/** The maximum number of keys that are read to count a paginated list when its first page is served. The later pages reuse that count. */
 const FIRST_PAGE_READS_MAX = 4096;
 
 /** A view that counts keys at the current and at past revisions without reading all of them each time. */
@@ -59,7 +57,7 @@ export class CountedView implements ReadView {
       ...options,
     });
     this.#pastCounts = new PastCounts(
-      (at, from, to) => this.#openPastKeys(at, from, to),
+      (revision, from, to) => this.#openPastKeys(revision, from, to),
       PAST_COUNTS_FRACTION * bytesMax,
     );
   }
@@ -73,8 +71,7 @@ export class CountedView implements ReadView {
   }
 
   scan(column: MvccColumn, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator {
-    // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step
-    // over each deleted key there, for as long as it keeps the tombstones.
+    // A forward scan skips the key ranges at its start that the cached counts show to be empty. Otherwise RocksDB would step over the tombstone of each deleted key there.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
     return this.view.scan(
       column,
@@ -91,29 +88,29 @@ export class CountedView implements ReadView {
   countKeys(
     from: Uint8Array,
     to: Uint8Array | undefined,
-    { revision: at, readMax, lastKeys }: CountOptions,
+    { revision: pastRevision, readMax, lastKeys }: CountOptions,
   ): KeyCount {
-    if (at !== undefined) return this.#pastCounts.count(at, from, to, readMax);
-    const counted = this.#currentCounts.count(from, to, readMax);
+    if (pastRevision !== undefined) return this.#pastCounts.count(pastRevision, from, to, readMax);
+    const keyCount = this.#currentCounts.count(from, to, readMax);
     return lastKeys === undefined
-      ? counted
-      : { ...counted, tail: this.#currentCounts.tail(from, to, lastKeys) };
+      ? keyCount
+      : { ...keyCount, tail: this.#currentCounts.tail(from, to, lastKeys) };
   }
 
-  recordPage(keys: ListPage): void {
-    const countAll = (): number | undefined => {
-      const { count, next } = this.#currentCounts.count(keys.from, keys.to, FIRST_PAGE_READS_MAX);
+  recordPage(page: ListPage): void {
+    const countRemainingKeys = (): number | undefined => {
+      const { count, next } = this.#currentCounts.count(page.from, page.to, FIRST_PAGE_READS_MAX);
       return next === undefined ? count : undefined;
     };
-    this.#pastCounts.recordPage(keys, keys.isCurrent ? countAll : undefined);
+    this.#pastCounts.recordPage(page, page.isCurrent ? countRemainingKeys : undefined);
   }
 
-  /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */
+  /** Counts the current keys of a range and their bytes. Stops after it has read about `readMax` keys. */
   measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     return this.#currentCounts.measure(from, to, readMax);
   }
 
-  /** See {@link KeyCounts.refineAround}. */
+  /** See {@link KeyCounts.countAround}. */
   countAround(boundary: Uint8Array, readMax: number): boolean {
     return this.#currentCounts.refineAround(boundary, readMax);
   }
@@ -149,7 +146,7 @@ export class CountedView implements ReadView {
     return this.#currentCounts.totalBytes;
   }
 
-  /** Reads about `readMax` keys now, so that later counts read fewer. */
+  /** Counts about `readMax` keys in advance and caches the counts, so that later count requests read fewer keys. */
   countAhead(readMax: number): void {
     this.#currentCounts.refine(readMax);
   }
@@ -167,10 +164,10 @@ export class CountedView implements ReadView {
   }
 
   #openPastKeys(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): KeyReader {
-    const versions = new PastVersions(this.view, { key: from, rangeEnd: to ?? TO_THE_END }, revision);
+    const versions = new PastVersions(this.view, { key: from, rangeEnd: to ?? UNBOUNDED_RANGE_END }, revision);
     return { next: () => versions.next(), [Symbol.dispose]: () => versions.close() };
   }
 }
 
 /** The range end that means "no upper end". */
-const TO_THE_END = Uint8Array.of(0);
+const UNBOUNDED_RANGE_END = Uint8Array.of(0);

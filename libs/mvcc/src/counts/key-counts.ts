@@ -18,7 +18,7 @@
  * only if it is counted often.
  *
  * The counts are only in memory, because storing them would add a write to every put. So they must be rebuilt
- * after a restart. `refine` does that in small steps, and also divides segments that have grown. If the
+ * after a restart. `countAhead` does that in small steps, and also divides segments that have grown. If the
  * segments need too much memory, neighbours are joined. Counts stay exact then, but read more keys.
  */
 import { binaryString, binaryStringToBytes, compareBytes, EMPTY_BYTES } from "@quorate/base";
@@ -47,36 +47,30 @@ export interface KeySize extends KeyCount {
 export interface KeyCountsOptions {
   /** Memory for the counts. */
   readonly bytesMax: number;
-  /** Keys in a segment. Default 512, which take a millisecond or two to read. */
+  /** The target number of keys in a segment (a key range whose count is cached). Default 512, which take a millisecond or two to read. */
   readonly segmentKeys?: number;
 }
 
-/**
- * The size of a short range, as a fraction of a segment's keys. A short range is counted by reading it,
- * because storing its boundaries wouldn't pay off.
- */
+/** A range is "short" if it has at most this fraction of the keys of a segment (a key range whose count is cached). A short range is counted by reading it, because caching its count wouldn't pay off. */
 const SHORT_RANGE_FRACTION = 1 / 8;
-/** A segment is divided when it has more than this many times the usual number of keys. */
-const GROWTH_MAX = 4;
-/** How many keys are read at most before their segments are added. */
-const ADDED_KEYS_MAX = 100_000;
+/** A segment (a key range whose count is cached) is split when it grows beyond this multiple of the target number of keys. */
+const SEGMENT_GROWTH_FACTOR_MAX = 4;
+/** The maximum number of keys that a count reads in one step, before it stores the counts of the ranges that it has read. */
+const KEYS_PER_READ_STEP_MAX = 100_000;
 /** The longest key that is used as a boundary, so that many boundaries fit into memory. */
 const BOUNDARY_BYTES_MAX = 1024;
-/**
- * A short range gets boundaries once it has been counted this often. It has few keys, but each scan of it may
- * have to skip any number of RocksDB tombstones.
- */
-const SHORT_COUNTS_MAX = 8;
-/** For how many short ranges the number of count requests is tracked. */
-const SHORT_RANGES_MAX = 1024;
+/** The count of a short range is cached once the range has been counted this many times. A short range has few keys, but each scan of it may have to skip any number of RocksDB tombstones. */
+const SHORT_RANGE_COUNTS_BEFORE_CACHING = 8;
+/** The maximum number of short ranges whose count requests are tracked. */
+const TRACKED_SHORT_RANGES_MAX = 1024;
 
 /** The counts of the current keys. */
 export class KeyCounts {
   readonly #openKeys: OpenKeys;
   readonly #segments: CountedSegments;
   /** How often each short range was counted, by its start as a binary string. */
-  readonly #shortCounts = new Map<string, number>();
-  #isRefined = false;
+  readonly #countRequestsByShortRange = new Map<string, number>();
+  #isFullyCounted = false;
   #total: KeyTotals | undefined;
 
   constructor(open: OpenKeys, options: KeyCountsOptions) {
@@ -84,17 +78,17 @@ export class KeyCounts {
     this.#segments = new CountedSegments({ segmentKeys: 512, ...options });
   }
 
-  /** False while `refine` has something to do. */
+  /** True once all keys are counted and no counted range needs splitting, so that `countAhead` has nothing left to do. */
   get isRefined(): boolean {
-    return this.#isRefined;
+    return this.#isFullyCounted;
   }
 
-  /** The number of all keys; `undefined` until `refine` has counted them. */
+  /** The number of all keys; `undefined` until `countAhead` has counted them. */
   get total(): number | undefined {
     return this.#total?.count;
   }
 
-  /** The bytes of all keys and values; `undefined` until `refine` has counted them. */
+  /** The bytes of all keys and values; `undefined` until `countAhead` has counted them. */
   get totalBytes(): number | undefined {
     return this.#total?.bytes;
   }
@@ -109,21 +103,21 @@ export class KeyCounts {
     return { count, read, next };
   }
 
-  /** Like `count`, with the bytes. */
+  /** Counts the keys of a range like `count`, and also adds up the bytes of the keys and their values. */
   measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     if (!isBefore(from, to)) return { count: 0, bytes: 0, read: 0, next: undefined };
-    const cached = this.#segments.sum(from, to);
-    if (cached !== undefined) return { ...cached, read: 0, next: undefined };
+    const cachedTotals = this.#segments.sum(from, to);
+    if (cachedTotals !== undefined) return { ...cachedTotals, read: 0, next: undefined };
     const canBeBoundaries = from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
-    const scanned = this.#countByReading(
+    const scannedSize = this.#countByReading(
       from,
       to,
       canBeBoundaries ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : readMax,
     );
-    if (!canBeBoundaries || (scanned.next === undefined && !this.#isOftenCounted(from))) return scanned;
-    const counted = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
+    if (!canBeBoundaries || (scannedSize.next === undefined && !this.#isOftenCounted(from))) return scannedSize;
+    const rangeSize = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
     this.#segments.enforceMemoryLimit();
-    return counted;
+    return rangeSize;
   }
 
   /** See {@link CountedSegments.tail}. */
@@ -131,15 +125,12 @@ export class KeyCounts {
     return this.#segments.tail(from, to, keys);
   }
 
-  /**
-   * Returns the key at which a scan of the range can start: after the empty segments at its beginning, but
-   * before any existing key.
-   */
+  /** Returns the key at which a scan of the range can start. The result skips the leading part of the range that the cached counts show to be empty, and never skips an existing key. */
   skipEmptySegments(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
-    const gap = this.#segments.gapNear(from);
-    if (gap === undefined || !isBefore(gap.from, to)) return from;
-    if (isBefore(from, gap.from) && this.#countByReading(from, gap.from, 0).next !== undefined) return from;
-    return isBefore(gap.to, to) ? gap.to : to!;
+    const emptyRange = this.#segments.gapNear(from);
+    if (emptyRange === undefined || !isBefore(emptyRange.from, to)) return from;
+    if (isBefore(from, emptyRange.from) && this.#countByReading(from, emptyRange.from, 0).next !== undefined) return from;
+    return isBefore(emptyRange.to, to) ? emptyRange.to : to!;
   }
 
   /**
@@ -147,12 +138,12 @@ export class KeyCounts {
    * would take many reads. The range must have been measured.
    */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
-    const skipped = this.#segments.skip(from, bytes);
-    using keys = this.#openKeys(skipped.from, to);
+    const positionAfterSkip = this.#segments.skip(from, bytes);
+    using keys = this.#openKeys(positionAfterSkip.from, to);
     for (
-      let read = 0, bytesLeft = skipped.bytes;
-      read <= GROWTH_MAX * this.#segments.segmentKeys;
-      read += 1
+      let keysRead = 0, bytesLeft = positionAfterSkip.bytes;
+      keysRead <= SEGMENT_GROWTH_FACTOR_MAX * this.#segments.segmentKeys;
+      keysRead += 1
     ) {
       const row = keys.next();
       bytesLeft -= row?.bytes ?? 0;
@@ -161,17 +152,17 @@ export class KeyCounts {
     return undefined;
   }
 
-  /** Must be called for each key that is created (1) or deleted (-1), or whose size changes (0). */
+  /** Updates the counts for one key. Must be called for each key that is created (`countDelta` 1) or deleted (-1), or whose size changes (0). */
   change(key: Uint8Array, countDelta: 1 | 0 | -1, bytesDelta = 0): void {
     if (this.#total !== undefined) {
       this.#total.count += countDelta;
       this.#total.bytes += bytesDelta;
     }
     const segment = this.#segments.change(key, countDelta, bytesDelta);
-    if (segment !== undefined && this.#hasGrown(segment)) this.#isRefined = false;
+    if (segment !== undefined && this.#needsSplit(segment)) this.#isFullyCounted = false;
   }
 
-  /** Like `change` for each of the keys, with one search for each segment. */
+  /** Updates the counts for the keys of a bulk deletion. Unlike a call of `change` for each key, this searches only once for each affected segment (counted key range). */
   remove({ names, liveBytes }: RemovedSpan): void {
     if (this.#total !== undefined) {
       this.#total.count -= names.length;
@@ -181,38 +172,37 @@ export class KeyCounts {
       const key = binaryStringToBytes(names[index]!);
       const segment = this.#segments.findSegment(key);
       const to = segment === undefined ? this.#segments.nextSegmentStart(key) : segment.to;
-      const end = to && binaryString(to);
-      const first = index;
+      const endKeyString = to && binaryString(to);
+      const firstIndex = index;
       let bytes = 0;
-      for (; index < names.length && (end === undefined || names[index]! < end); index += 1)
+      for (; index < names.length && (endKeyString === undefined || names[index]! < endKeyString); index += 1)
         bytes += liveBytes[index]!;
-      this.#segments.change(key, first - index, -bytes);
+      this.#segments.change(key, firstIndex - index, -bytes);
     }
   }
 
-  /** Counts ahead: reads about `readMax` keys in parts that are not counted yet or have grown. */
+  /** Counts keys in advance: reads about `readMax` keys of a range that isn't counted yet, or that has grown and must be split. */
   refine(readMax: number): void {
-    const region = this.#segments.findFirstRegion((segment) => this.#hasGrown(segment));
-    this.#isRefined = region === undefined;
+    const region = this.#segments.findFirstRegion((segment) => this.#needsSplit(segment));
+    this.#isFullyCounted = region === undefined;
     if (region === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
-    else this.#refine(region, readMax);
+    else this.#countRegion(region, readMax);
   }
 
   /**
-   * Does a step of `refine` in the segment around `boundary`, if that segment has grown large. Setting a
-   * boundary reads the rest of its segment at once, which could otherwise be any number of keys.
+   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large, and reads about `readMax` keys for this. Otherwise a later count that starts or ends at `boundary` would read the rest of the segment at once, which could be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
   refineAround(boundary: Uint8Array, readMax: number): boolean {
     const segment = this.#segments.findSegment(boundary);
-    if (segment === undefined || !this.#hasGrown(segment) || compareBytes(segment.from, boundary) === 0)
+    if (segment === undefined || !this.#needsSplit(segment) || compareBytes(segment.from, boundary) === 0)
       return false;
-    this.#refine({ from: segment.from, to: segment.to, segment }, readMax);
+    this.#countRegion({ from: segment.from, to: segment.to, segment }, readMax);
     return true;
   }
 
-  #refine(region: KeySpaceRegion, readMax: number): void {
+  #countRegion(region: KeySpaceRegion, readMax: number): void {
     const segments = this.#readSegments(region.from, region.to, readMax);
     if (region.segment === undefined) this.#segments.add(segments);
     else this.#segments.replace(region.segment, withRemainder(region.segment, segments));
@@ -220,16 +210,16 @@ export class KeyCounts {
   }
 
   #isOftenCounted(from: Uint8Array): boolean {
-    const name = binaryString(from);
-    const counts = (this.#shortCounts.get(name) ?? 0) + 1;
-    if (counts >= SHORT_COUNTS_MAX) return this.#shortCounts.delete(name);
-    if (counts === 1 && this.#shortCounts.size >= SHORT_RANGES_MAX) this.#shortCounts.clear();
-    this.#shortCounts.set(name, counts);
+    const startKeyString = binaryString(from);
+    const requestCount = (this.#countRequestsByShortRange.get(startKeyString) ?? 0) + 1;
+    if (requestCount >= SHORT_RANGE_COUNTS_BEFORE_CACHING) return this.#countRequestsByShortRange.delete(startKeyString);
+    if (requestCount === 1 && this.#countRequestsByShortRange.size >= TRACKED_SHORT_RANGES_MAX) this.#countRequestsByShortRange.clear();
+    this.#countRequestsByShortRange.set(startKeyString, requestCount);
     return false;
   }
 
-  #hasGrown({ count, readCount = 0 }: Segment): boolean {
-    return count > GROWTH_MAX * Math.max(this.#segments.segmentKeys, readCount);
+  #needsSplit({ count, readCount = 0 }: Segment): boolean {
+    return count > SEGMENT_GROWTH_FACTOR_MAX * Math.max(this.#segments.segmentKeys, readCount);
   }
 
   #countByReading(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
@@ -249,11 +239,11 @@ export class KeyCounts {
     for (let position = from; ;) {
       const segment = this.#segments.findSegment(position);
       if (segment === undefined) {
-        const next = this.#segments.nextSegmentStart(position);
-        const end = next !== undefined && isBefore(next, to) ? next : to;
-        const segments = this.#readSegments(position, end, Math.min(readMax - read, ADDED_KEYS_MAX));
+        const nextSegmentStart = this.#segments.nextSegmentStart(position);
+        const end = nextSegmentStart !== undefined && isBefore(nextSegmentStart, to) ? nextSegmentStart : to;
+        const segments = this.#readSegments(position, end, Math.min(readMax - read, KEYS_PER_READ_STEP_MAX));
         this.#segments.add(segments);
-        for (const added of segments) read += added.count;
+        for (const addedSegment of segments) read += addedSegment.count;
         continue;
       }
       count += segment.count;
@@ -283,29 +273,26 @@ export class KeyCounts {
     return segment.count - lowerPart.count;
   }
 
-  /**
-   * Reads keys and divides them into segments of `segmentKeys` keys. Stops at the first boundary after
-   * `readMax` keys.
-   */
+  /** Reads the keys of a range and divides them into segments (counted key ranges) of `segmentKeys` keys each. Stops at the first segment boundary after `readMax` keys. */
   #readSegments(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
     using keys = this.#openKeys(from, to);
     const segments: Segment[] = [];
     let start = from;
     let count = 0;
     let bytes = 0;
-    let read = 0;
+    let keysRead = 0;
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
       if (count >= this.#segments.segmentKeys && row.key.length <= BOUNDARY_BYTES_MAX) {
         const boundary = Uint8Array.from(row.key);
         segments.push({ from: start, to: boundary, count, bytes, readCount: count });
-        if (read >= readMax) return segments;
+        if (keysRead >= readMax) return segments;
         start = boundary;
         count = 0;
         bytes = 0;
       }
       count += 1;
       bytes += row.bytes ?? 0;
-      read += 1;
+      keysRead += 1;
     }
     segments.push({ from: start, to, count, bytes, readCount: count });
     return segments;

@@ -22,7 +22,7 @@ interface PagedList {
   readonly id: string;
   /** The list's checkpoints, in key order. */
   readonly checkpoints: Checkpoint[];
-  /** The rank of the end, once it is known. */
+  /** The total number of keys in the list (the rank of the list's end), once it is known. */
   endRank: number | undefined;
 }
 
@@ -44,8 +44,8 @@ export type OpenPastKeys = (revision: Revision, from: Uint8Array, to: Uint8Array
 
 /** The heap memory of a checkpoint and of its list, without their keys. */
 const CHECKPOINT_OVERHEAD_BYTES = 400;
-/** How many keys one count reads at most between a checkpoint and the start of its range. */
-const GAP_KEYS_MAX = 10_000;
+/** The maximum number of keys that one count reads to get from the nearest checkpoint to the start of the requested range. */
+const KEYS_FROM_CHECKPOINT_MAX = 10_000;
 
 export class PastCounts {
   readonly #lists = new Map<string, PagedList>();
@@ -71,35 +71,35 @@ export class PastCounts {
     this.#enforceMemoryLimit();
     const checkpoint = this.#checkpointBefore(revision, from, to);
     const { list } = checkpoint;
-    const gap = this.#countFromCheckpoint(revision, checkpoint, from, Math.min(readMax, GAP_KEYS_MAX));
-    if (gap.next !== undefined) {
+    const readFromCheckpoint = this.#countFromCheckpoint(revision, checkpoint, from, Math.min(readMax, KEYS_FROM_CHECKPOINT_MAX));
+    if (readFromCheckpoint.next !== undefined) {
       // The checkpoint is far away, so reading the range itself may be cheaper.
-      const { read, next } = this.#count(revision, from, to, readMax);
-      return { count: next === undefined ? read : 0, read: gap.read + read, next: next && from };
+      const { read, next } = this.#countByReading(revision, from, to, readMax);
+      return { count: next === undefined ? read : 0, read: readFromCheckpoint.read + read, next: next && from };
     }
     const { rank } =
-      gap.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + gap.read);
-    if (list.endRank !== undefined) return { count: list.endRank - rank, read: gap.read, next: undefined };
-    const last = list.checkpoints.at(-1)!;
-    const remainder = this.#countFromCheckpoint(revision, last, to, Math.max(1, readMax - gap.read));
-    if (remainder.next === undefined) list.endRank = last.rank + remainder.read;
+      readFromCheckpoint.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + readFromCheckpoint.read);
+    if (list.endRank !== undefined) return { count: list.endRank - rank, read: readFromCheckpoint.read, next: undefined };
+    const lastCheckpoint = list.checkpoints.at(-1)!;
+    const remainder = this.#countFromCheckpoint(revision, lastCheckpoint, to, Math.max(1, readMax - readFromCheckpoint.read));
+    if (remainder.next === undefined) list.endRank = lastCheckpoint.rank + remainder.read;
     return {
-      count: last.rank + remainder.read - rank,
-      read: gap.read + remainder.read,
+      count: lastCheckpoint.rank + remainder.read - rank,
+      read: readFromCheckpoint.read + remainder.read,
       next: remainder.next,
     };
   }
 
   /**
-   * Sets a checkpoint at the end of a page.
+   * Remembers how many keys of a paginated list lie before the end of this page, as a checkpoint for counting the next page.
    *
-   * @param countAll Counts the keys from the start of the page on, if that is cheap.
+   * @param countRemainingKeys Counts the keys from the start of the page on, if that is cheap.
    */
-  recordPage({ revision: at, from, to, count, next }: ListPage, countAll?: () => number | undefined): void {
+  recordPage({ revision, from, to, count, next }: ListPage, countRemainingKeys?: () => number | undefined): void {
     this.#enforceMemoryLimit();
-    const { list, key, rank } = this.#checkpointBefore(at, from, to);
+    const { list, key, rank } = this.#checkpointBefore(revision, from, to);
     if (!equalBytes(key, from)) return;
-    const totalCount = list.endRank === undefined ? countAll?.() : undefined;
+    const totalCount = list.endRank === undefined ? countRemainingKeys?.() : undefined;
     if (totalCount !== undefined) list.endRank = rank + totalCount;
     this.#addCheckpoint(list, next, rank + count);
   }
@@ -125,11 +125,11 @@ export class PastCounts {
     to: Uint8Array | undefined,
     readMax: number,
   ): KeysRead {
-    const { read, next } = this.#count(revision, key, to, readMax);
+    const { read, next } = this.#countByReading(revision, key, to, readMax);
     return { read, next: next && this.#addCheckpoint(list, next, rank + read).key };
   }
 
-  #count(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeysRead {
+  #countByReading(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeysRead {
     if (!isBefore(from, to)) return { read: 0, next: undefined };
     using keys = this.open(revision, from, to);
     for (let read = 0; ; read += 1) {

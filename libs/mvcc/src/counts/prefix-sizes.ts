@@ -12,46 +12,41 @@ export interface PartSize {
 
 export interface PrefixSizes {
   readonly total: PartSize;
-  /** In key order. */
+  /** The sizes of the sub-prefixes and single keys directly below the prefix, in key order. */
   readonly parts: readonly PartSize[];
   /** The key at which the next page begins. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Work in steps. Each step yields about how many rows it has read. The store may change between steps. */
+/** A long computation that runs in steps. Each step yields the approximate number of rows that it has read. The store may change between steps. */
 export type Steps<Result> = Generator<number, Result, void>;
 
 const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
-/** A page ends early if its names are this long together. */
-const PAGE_BYTES_MAX = 128 * 1024;
-/**
- * How many keys are sampled, at equal distances in bytes. A part that is larger than this distance contains a
- * sample, so no large part is missed.
- */
-const SAMPLES = 32;
-const STEP_ROWS = 250;
+/** A page of prefix sizes ends early once its prefixes and keys have this total length. */
+const PAGE_NAME_BYTES_MAX = 128 * 1024;
+/** How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and none of these is missed. */
+const SAMPLE_COUNT = 32;
+const ROWS_PER_STEP = 250;
 /** Opening an iterator takes about as long as reading this many rows. */
-const SEEK_ROWS = 10;
+const SEEK_COST_IN_ROWS = 10;
 
 /**
- * Divides a prefix at the next slash, and measures its parts. Once the view has counted its keys, the work
- * doesn't depend on their number. A prefix may have millions of parts, so they come in pages. The first page
- * also has all large parts.
+ * Measures the parts of a key prefix, like `du` does for a directory. A part is a sub-prefix up to the next slash, or a single key. Once the view has cached its key counts, the work doesn't depend on the number of keys. A prefix may have millions of parts, so the result is paginated. The first page also includes all large parts.
  *
  * @param from Where the page begins. Empty: the first page.
  */
 export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8Array): Steps<PrefixSizes> {
-  const end = afterPrefix(prefix);
-  const total = yield* measure(view, prefix);
+  const prefixEnd = afterPrefix(prefix);
+  const total = yield* measurePrefix(view, prefix);
   const parts: PartSize[] = [];
   let nameBytes = 0;
   /**
-   * Measures the part that contains `key`, and adds it if it is large enough.
+   * Measures the sub-prefix or single key that contains `key`, and adds it to the result if it has at least `bytesMin`.
    *
-   * @returns The key after the part.
+   * @returns The first possible key after that sub-prefix or key.
    */
-  function* add(key: Uint8Array, bytesMin = 0): Steps<Uint8Array | undefined> {
+  function* addPart(key: Uint8Array, bytesMin = 0): Steps<Uint8Array | undefined> {
     const part = yield* measurePartContaining(view, key, prefix);
     if (part.bytes >= bytesMin) {
       parts.push(part);
@@ -60,48 +55,48 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
     return part.isPrefix ? afterPrefix(part.name) : successorOf(key);
   }
 
-  let next = firstKey(view, compareBytes(from, prefix) > 0 ? from : prefix, end);
-  while (next !== undefined && parts.length < PAGE_PARTS_MAX && nameBytes < PAGE_BYTES_MAX) {
-    const afterPart = yield* add(next);
-    next = afterPart && firstKey(view, afterPart, end);
+  let nextKey = firstKey(view, compareBytes(from, prefix) > 0 ? from : prefix, prefixEnd);
+  while (nextKey !== undefined && parts.length < PAGE_PARTS_MAX && nameBytes < PAGE_NAME_BYTES_MAX) {
+    const afterPart = yield* addPart(nextKey);
+    nextKey = afterPart && firstKey(view, afterPart, prefixEnd);
   }
 
-  let firstUnlistedKey = from.length === 0 ? next : undefined;
+  let firstUnlistedKey = from.length === 0 ? nextKey : undefined;
   for (
     let samplePosition = 0.5;
-    samplePosition < SAMPLES && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_BYTES_MAX;
+    samplePosition < SAMPLE_COUNT && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_NAME_BYTES_MAX;
     samplePosition += 1
   ) {
-    const key = view.keyAtByte(prefix, end, (total.bytes * samplePosition) / SAMPLES);
+    const key = view.keyAtByte(prefix, prefixEnd, (total.bytes * samplePosition) / SAMPLE_COUNT);
     if (key !== undefined && compareBytes(key, firstUnlistedKey) >= 0)
-      firstUnlistedKey = yield* add(key, total.bytes / SAMPLES);
-    yield STEP_ROWS;
+      firstUnlistedKey = yield* addPart(key, total.bytes / SAMPLE_COUNT);
+    yield ROWS_PER_STEP;
   }
-  return { total, parts, next };
+  return { total, parts, next: nextKey };
 }
 
 function* measurePartContaining(view: CountedView, key: Uint8Array, prefix: Uint8Array): Steps<PartSize> {
-  // The slash at the beginning of "/registry/pods" divides nothing.
-  const slash = key.indexOf(SLASH, Math.max(prefix.length, 1));
-  if (slash !== -1) return yield* measure(view, key.subarray(0, slash + 1));
+  // A leading slash, as in "/registry/pods", doesn't count as a separator.
+  const slashIndex = key.indexOf(SLASH, Math.max(prefix.length, 1));
+  if (slashIndex !== -1) return yield* measurePrefix(view, key.subarray(0, slashIndex + 1));
   const bytes = liveKeyValueBytes(key, view.get("latest", key));
-  yield SEEK_ROWS;
+  yield SEEK_COST_IN_ROWS;
   return { name: key, isPrefix: false, keys: 1, bytes };
 }
 
-function* measure(view: CountedView, name: Uint8Array): Steps<PartSize> {
-  const end = afterPrefix(name);
-  let keys = 0;
+function* measurePrefix(view: CountedView, prefix: Uint8Array): Steps<PartSize> {
+  const end = afterPrefix(prefix);
+  let keyCount = 0;
   let bytes = 0;
-  for (let from: Uint8Array | undefined = name; from !== undefined;) {
-    while (view.countAround(from, STEP_ROWS) || (end && view.countAround(end, STEP_ROWS))) yield STEP_ROWS;
-    const size = view.measure(from, end, STEP_ROWS);
-    keys += size.count;
+  for (let from: Uint8Array | undefined = prefix; from !== undefined;) {
+    while (view.countAround(from, ROWS_PER_STEP) || (end && view.countAround(end, ROWS_PER_STEP))) yield ROWS_PER_STEP;
+    const size = view.measure(from, end, ROWS_PER_STEP);
+    keyCount += size.count;
     bytes += size.bytes;
     from = size.next;
-    yield SEEK_ROWS + size.read;
+    yield SEEK_COST_IN_ROWS + size.read;
   }
-  return { name, isPrefix: true, keys, bytes };
+  return { name: prefix, isPrefix: true, keys: keyCount, bytes };
 }
 
 function firstKey(view: CountedView, from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {

@@ -5,18 +5,15 @@ import { SupersededVersions } from "./superseded-versions";
 import type { Revision } from "../model/types";
 import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
 
-/**
- * The progress of physical compaction on this member. Members delete at their own pace. Reads can't tell,
- * because all deleted rows are below the compact revision.
- */
+/** The progress of physical compaction (the deletion of compacted rows) on this member. Each member deletes at its own pace. Reads are unaffected by that, because all deleted rows are below the compact revision. */
 export interface CompactionProgress {
   /** All versions superseded at or before this revision are deleted; -1 at first. */
   readonly done: Revision;
   /** The revision that the current run compacts up to; equal to `done` when idle. */
   readonly target: Revision;
-  /** The event row to continue with. Rows before it are deleted, or hold the values of versions. */
+  /** The key of the event row at which compaction continues. Earlier event rows are already deleted, unless they hold the large value of a version that still exists. */
   readonly row: Uint8Array;
-  /** The number of events of that row that are finished; meaningless when idle. */
+  /** How many events of the event row `row` are already processed. Meaningless while no compaction runs. */
   readonly finishedEvents: number;
 }
 
@@ -28,10 +25,7 @@ export const NO_COMPACTION: CompactionProgress = {
 };
 
 export interface CompactionStep {
-  /**
-   * Where the next step continues. It must be stored in the same batch. `done` equals the compact revision at
-   * the end.
-   */
+  /** Where the next compaction step continues. The caller must store this progress in the same write batch as the deletions. When the compaction has finished, `done` equals the compact revision. */
   readonly progress: CompactionProgress;
   /** Bytes of the deleted rows, keys and values. */
   readonly freedBytes: number;
@@ -40,18 +34,15 @@ export interface CompactionStep {
 export interface CompactionLimits {
   /** The units of work that one step may do: see {@link compactEvents}. */
   readonly budget: number;
-  /** Values up to this length are always in the row of their version. */
+  /** Values up to this length are always stored inline, in the row of their version. */
   readonly inlineBytesMax: number;
 }
 
 /** Bytes of rows that count as one unit of work for reading and decoding. */
-const BYTES_PER_WORK = 4096;
-/**
- * The budget from which a step lets its scan read far ahead. A smaller step would leave most of that data
- * unused.
- */
-const READ_AHEAD_BUDGET = 1000;
-const SMALL_STEP_SCAN: ScanOptions = { aheadBytesMax: 16 * 1024 };
+const BYTES_PER_WORK_UNIT = 4096;
+/** The minimum work budget at which a compaction step uses a large read-ahead for its scan. A step with a smaller budget would leave most of the prefetched data unused. */
+const READ_AHEAD_BUDGET_MIN = 1000;
+const SMALL_STEP_SCAN_OPTIONS: ScanOptions = { aheadBytesMax: 16 * 1024 };
 
 /**
  * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before
@@ -74,59 +65,58 @@ export function compactEvents(
   compactRevision: Revision,
   { budget, inlineBytesMax }: CompactionLimits,
 ): CompactionStep {
-  const { done } = progress;
-  const idle = progress.target === done;
-  const target = idle ? compactRevision : progress.target;
-  let eventsToSkip = idle ? 0 : progress.finishedEvents;
-  let work = 0;
+  const { done: compactedRevision } = progress;
+  const isIdle = progress.target === compactedRevision;
+  const targetRevision = isIdle ? compactRevision : progress.target;
+  let eventsToSkip = isIdle ? 0 : progress.finishedEvents;
+  let workDone = 0;
   let freedBytes = 0;
-  const versions = new SupersededVersions(view, inlineBytesMax);
+  const supersededVersions = new SupersededVersions(view, inlineBytesMax);
   const stopAt = (row: Uint8Array, finishedEvents: number): CompactionStep => {
-    return { progress: { done, target, row: copyBytes(row), finishedEvents }, freedBytes };
+    return { progress: { done: compactedRevision, target: targetRevision, row: copyBytes(row), finishedEvents }, freedBytes };
   };
 
-  const end = eventRowKey((target + 1) as Revision, 0);
+  const end = eventRowKey((targetRevision + 1) as Revision, 0);
   const rows = view.scan(
     "event",
     progress.row,
     end,
-    budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP_SCAN,
+    budget >= READ_AHEAD_BUDGET_MIN ? { expect: Infinity } : SMALL_STEP_SCAN_OPTIONS,
   );
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      if (work >= budget) return stopAt(row.key, 0);
+      if (workDone >= budget) return stopAt(row.key, 0);
       const events = decodeEventRow(row.key, row.value);
       for (let index = eventsToSkip; index < events.length; index += 1) {
         const event = events[index]!;
-        if (event.main > target) break;
-        if (work >= budget) return stopAt(row.key, index);
-        work += 1;
-        if (event.main <= done || event.supersededRevision === 0) continue;
-        const version = versions.take(events, index, readSupersededValueLocation(row.value));
+        if (event.main > targetRevision) break;
+        if (workDone >= budget) return stopAt(row.key, index);
+        workDone += 1;
+        if (event.main <= compactedRevision || event.supersededRevision === 0) continue;
+        const version = supersededVersions.take(events, index, readSupersededValueLocation(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // Rows that the event names without a lookup are covered by its own unit of work. If they counted
-        // extra, the compaction of small values would fall behind their writes.
-        if (version.readBytes > 0) work += version.rows.length - 1 + workToRead(version.readBytes);
+        // Deleting rows costs extra work units only if a lookup was needed to find them. Otherwise the event's own work unit covers them, or the compaction of small values would fall behind the writes.
+        if (version.readBytes > 0) workDone += version.rows.length - 1 + workToRead(version.readBytes);
       }
       eventsToSkip = 0;
-      const last = events.at(-1);
-      if ((last === undefined || last.main < target) && !holdsValue(row.value)) {
-        if (work >= budget) return stopAt(row.key, events.length);
+      const lastEvent = events.at(-1);
+      if ((lastEvent === undefined || lastEvent.main < targetRevision) && !holdsValue(row.value)) {
+        if (workDone >= budget) return stopAt(row.key, events.length);
         batch.del("event", row.key);
         freedBytes += row.key.length + row.value.length;
-        work += 1;
+        workDone += 1;
       }
-      // Counted after the row, so that a row larger than the whole budget can't block the compaction.
-      work += workToRead(row.value.length);
+      // The work of reading a row is added after the row is processed, so that a row larger than the whole budget can't block the compaction.
+      workDone += workToRead(row.value.length);
     }
   } finally {
     rows[Symbol.dispose]();
   }
-  const row = copyBytes(firstEventRow(view, target));
-  return { progress: { done: target, target, row, finishedEvents: 0 }, freedBytes };
+  const row = copyBytes(firstEventRow(view, targetRevision));
+  return { progress: { done: targetRevision, target: targetRevision, row, finishedEvents: 0 }, freedBytes };
 }
 
 function workToRead(bytes: number): number {
-  return Math.floor(bytes / BYTES_PER_WORK);
+  return Math.floor(bytes / BYTES_PER_WORK_UNIT);
 }

@@ -13,45 +13,40 @@ import type { UnreadValue } from "../model/unread-value";
 import type { ReadView, RowIterator } from "../model/view";
 import { eventRowKey, mainOfEventRowKey, subOfEventRowKey } from "../rows/event-row";
 
-/** A part of the stream that ends with a large value. */
+/** A part of the hashed byte stream that ends with a large value. */
 interface Chunk {
   readonly main: Revision;
   readonly sub: number;
   readonly valueBytes: number;
   readonly bytes: number;
-  /** The chunk's CRC. It doesn't include the value until that is read. */
+  /** The chunk's CRC. The CRC covers the chunk's large value only after that value has been read. */
   crc: number;
   heapIndex: number;
 }
 
-/** How many chunks may be pending. They take about 6 MiB. */
-const CHUNKS_MAX = 65_536;
+/** The maximum number of chunks whose large values are still to be read and hashed. This many take about 6 MiB. */
+const PENDING_CHUNKS_MAX = 65_536;
 
-/**
- * Computes the CRC-32C of a stream whose large values are in rows of `event`, and are read later. It doesn't
- * see later writes. It must be disposed.
- */
+/** Computes the CRC-32C of a byte stream that contains large values. These values are stored in the `event` column, and are read later, in storage order. Writes after the construction are not visible. The object must be disposed. */
 export class DeferredValuesCrc implements Disposable {
-  readonly #events: RowIterator;
+  readonly #eventRows: RowIterator;
   /** The CRC of the stream up to the first chunk that isn't combined yet. */
   #combinedCrc = 0;
   #chunks: Chunk[] = [];
-  #combinedChunks = 0;
-  readonly #unread = new Heap<Chunk>((a, b) => (a.main - b.main || a.sub - b.sub) < 0);
+  #combinedChunkCount = 0;
+  readonly #unreadChunks = new Heap<Chunk>((a, b) => (a.main - b.main || a.sub - b.sub) < 0);
   /** The CRC and the length of the stream after the last chunk. */
-  #endCrc = 0;
-  #endBytes = 0;
+  #tailCrc = 0;
+  #tailBytes = 0;
 
   constructor(
     view: ReadView,
-    private readonly chunksMax = CHUNKS_MAX,
+    private readonly chunksMax = PENDING_CHUNKS_MAX,
   ) {
-    this.#events = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
+    this.#eventRows = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
   }
 
-  /**
-   * True if no more values may be deferred. `catchUp` must then be called until `hasPendingChunks` is false.
-   */
+  /** True if the maximum number of large values is waiting to be read. The caller must then call `processPendingChunk` until `hasPendingChunks` is false. */
   get isFull(): boolean {
     return this.#chunks.length >= this.chunksMax;
   }
@@ -62,24 +57,24 @@ export class DeferredValuesCrc implements Disposable {
 
   get crc(): number {
     invariant(!this.hasPendingChunks, "a hash has all its values");
-    return joinCrc32c(this.#combinedCrc, this.#endCrc, this.#endBytes);
+    return joinCrc32c(this.#combinedCrc, this.#tailCrc, this.#tailBytes);
   }
 
   add(bytes: Uint8Array): void {
-    this.#endCrc = crc32c(bytes, this.#endCrc);
-    this.#endBytes += bytes.length;
+    this.#tailCrc = crc32c(bytes, this.#tailCrc);
+    this.#tailBytes += bytes.length;
   }
 
   addDeferred({ column, rowKey, length }: UnreadValue): void {
     invariant(column === "event", "only values in events are read late");
     const main = mainOfEventRowKey(rowKey);
     const sub = subOfEventRowKey(rowKey);
-    const bytes = this.#endBytes + length;
-    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, heapIndex: -1 };
+    const bytes = this.#tailBytes + length;
+    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#tailCrc | 0, heapIndex: -1 };
     this.#chunks.push(chunk);
-    this.#unread.set(chunk);
-    this.#endCrc = 0;
-    this.#endBytes = 0;
+    this.#unreadChunks.set(chunk);
+    this.#tailCrc = 0;
+    this.#tailBytes = 0;
   }
 
   /**
@@ -88,26 +83,26 @@ export class DeferredValuesCrc implements Disposable {
    * @returns The number of bytes that were read.
    */
   catchUp(): number {
-    const [unread] = this.#unread.items;
-    if (unread !== undefined) return this.#read(unread);
-    const { crc, bytes } = this.#chunks[this.#combinedChunks++]!;
+    const [unreadChunk] = this.#unreadChunks.items;
+    if (unreadChunk !== undefined) return this.#readChunkValue(unreadChunk);
+    const { crc, bytes } = this.#chunks[this.#combinedChunkCount++]!;
     this.#combinedCrc = joinCrc32c(this.#combinedCrc, crc, bytes);
-    if (this.#combinedChunks === this.#chunks.length) {
+    if (this.#combinedChunkCount === this.#chunks.length) {
       this.#chunks = [];
-      this.#combinedChunks = 0;
+      this.#combinedChunkCount = 0;
     }
     return 0;
   }
 
   [Symbol.dispose](): void {
-    this.#events[Symbol.dispose]();
+    this.#eventRows[Symbol.dispose]();
   }
 
-  #read(chunk: Chunk): number {
-    this.#unread.delete(chunk);
+  #readChunkValue(chunk: Chunk): number {
+    this.#unreadChunks.delete(chunk);
     const key = eventRowKey(chunk.main, chunk.sub);
-    this.#events.seek(key);
-    const row = this.#events.next();
+    this.#eventRows.seek(key);
+    const row = this.#eventRows.next();
     invariant(
       row !== undefined && equalBytes(row.key, key) && row.value.length > chunk.valueBytes,
       "a large value is in its row",

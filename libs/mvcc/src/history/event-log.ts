@@ -12,22 +12,22 @@ import type { ReadView } from "../model/view";
  * error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has
  * ended.
  *
- * @param last The last revision to read. Without it, the caller is expected to read many, so the scan reads
+ * @param lastRevision The last revision to read. Without it, the caller is expected to read many, so the scan reads
  *   far ahead.
  */
 export function* readEvents(
   view: ReadView,
   from: Revision,
   fromSub = 0,
-  last?: Revision,
+  lastRevision?: Revision,
 ): Generator<Event, void, undefined> {
   const isInBounds = ({ main, sub }: Event): boolean =>
-    (main > from || (main === from && sub >= fromSub)) && main <= (last ?? main);
-  const first = firstEventRow(view, from, fromSub);
+    (main > from || (main === from && sub >= fromSub)) && main <= (lastRevision ?? main);
+  const firstRowKey = firstEventRow(view, from, fromSub);
   const rows =
-    last === undefined
-      ? view.scan("event", first, undefined, { expect: Infinity })
-      : view.scan("event", first, eventRowKey((last + 1) as Revision, 0));
+    lastRevision === undefined
+      ? view.scan("event", firstRowKey, undefined, { expect: Infinity })
+      : view.scan("event", firstRowKey, eventRowKey((lastRevision + 1) as Revision, 0));
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       for (const event of decodeEventRow(row.key, row.value)) if (isInBounds(event)) yield event;
@@ -37,19 +37,16 @@ export function* readEvents(
   }
 }
 
-/**
- * The first row that can hold events of (`from`, `sub`) and later. A row can begin anywhere in a batch, so
- * this may be the last row that starts before them.
- */
+/** Returns the key of the first event row that may contain events at or after (`from`, `sub`). A row holds several events and is keyed by its first event, so the result may be the key of a row that starts earlier. */
 export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Array {
-  const exact = eventRowKey(from, sub);
-  const reverseScan = view.scan("event", EMPTY_BYTES, successorOf(exact), {
+  const exactRowKey = eventRowKey(from, sub);
+  const reverseScan = view.scan("event", EMPTY_BYTES, successorOf(exactRowKey), {
     reverse: true,
     keysOnly: true,
     expect: 1,
   });
   try {
-    return reverseScan.next()?.key ?? exact;
+    return reverseScan.next()?.key ?? exactRowKey;
   } finally {
     reverseScan[Symbol.dispose]();
   }
@@ -83,29 +80,28 @@ export function previousKeyValues(
 ): (KeyValue | undefined)[] {
   const keys: Uint8Array[] = [];
   for (const [index, event] of events.entries())
-    if (hasPrevious(event, compactRevision) && supersededRows[index] === undefined)
+    if (hasPreviousKeyValue(event, compactRevision) && supersededRows[index] === undefined)
       keys.push(historyKey(event.kv.key, event.supersededRevision));
   const rows = keys.length === 0 ? [] : view.getMany("history", keys);
   let cursor = 0;
   const versions = events.map((event, index): StoredVersion | undefined => {
-    if (!hasPrevious(event, compactRevision)) return undefined;
-    const latest = supersededRows[index];
-    if (latest !== undefined) return decodeLatestVersion(event.kv.key, latest);
+    if (!hasPreviousKeyValue(event, compactRevision)) return undefined;
+    const supersededRow = supersededRows[index];
+    if (supersededRow !== undefined) return decodeLatestVersion(event.kv.key, supersededRow);
     const row = rows[cursor++];
     return row && decodeHistoryVersion(event.kv.key, event.supersededRevision, copyBytes(row));
   });
-  const previous = withValues(
+  const previousKvs = withValues(
     view,
     versions.filter((version) => version !== undefined),
   );
   cursor = 0;
-  return versions.map((version) => version && previous[cursor++]);
+  return versions.map((version) => version && previousKvs[cursor++]);
 }
 
-function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
+function hasPreviousKeyValue({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
   // As in etcd: a transaction that deletes a key and puts it again creates the key.
   if (supersededRevision === 0 || (kind === "put" && kv.createRevision === main)) return false;
-  // The version was last visible at main - 1. The response must not depend on whether this member has deleted
-  // the row already.
+  // The previous version was last visible at revision `main - 1`. Below the compact revision it counts as gone, so that the response doesn't depend on whether this member has already deleted its row.
   return main - 1 >= compactRevision;
 }

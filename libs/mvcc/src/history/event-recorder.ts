@@ -15,17 +15,14 @@ const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */
 const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
 
-/**
- * The size at which members begin a new event row. Readers always decode whole rows, so these must not become
- * too large.
- */
+/** The size at which a member begins a new event row. Readers always decode whole rows, so a row must not become too large. */
 export const EVENT_ROW_BYTES = 64 * 1024;
 
-interface RowStart {
+interface EventRowStart {
   readonly offset: number;
   readonly main: Revision;
   readonly sub: number;
-  /** The row has one event, and a version refers to its value. */
+  /** True if the row has a single event, whose large value a row of `latest` or `history` refers to. */
   holdsValue: boolean;
   readonly supersededValue: ValueLocation | undefined;
 }
@@ -37,31 +34,28 @@ export interface EventRecorderOptions {
 
 /** How a change affects the event rows that hold values. */
 export interface ValueChange {
-  /** The new version refers to the value of this event. */
+  /** True if the event has a large value, to which the key's new row refers in place of a copy. */
   readonly holdsValue: boolean;
-  /**
-   * The sub revision of an earlier event of the same main revision, if no version refers to its value any
-   * more.
-   */
+  /** The sub-revision of an earlier put in the same main revision whose large value this change leaves unreferenced; `undefined` if there is no such put. */
   readonly droppedSub: number | undefined;
-  /** The location of the superseded value, if the row with the new value is to record it. */
+  /** Where the value of the superseded version is stored. Set only if the new event's row should record this location. */
   readonly supersededValue: ValueLocation | undefined;
 }
 
-const NO_VALUE: ValueChange = { holdsValue: false, droppedSub: undefined, supersededValue: undefined };
+const NO_VALUE_CHANGE: ValueChange = { holdsValue: false, droppedSub: undefined, supersededValue: undefined };
 
 /** Encodes the events of one apply batch and writes them as one row, or several if they are large. */
 export class EventRecorder {
   readonly #rowBytesMax: number;
   readonly #writer = new ByteWriter();
-  readonly #keys = new ScratchMemory();
-  #rows: RowStart[] = [];
-  #main = 0;
-  #sub = 0;
+  readonly #rowKeyScratch = new ScratchMemory();
+  #rowStarts: EventRowStart[] = [];
+  #lastMainRevision = 0;
+  #lastSubRevision = 0;
 
   constructor(
     options: EventRecorderOptions,
-    /** Is notified of each event. */
+    /** The tracker of revisions that change a key twice. The recorder passes each event to it. */
     private readonly repeatedChanges?: RepeatedChangeTracker,
   ) {
     this.#rowBytesMax = options.rowBytesMax;
@@ -73,29 +67,26 @@ export class EventRecorder {
     return this.#writer.length - EVENT_ROW_HEADER_BYTES_MAX;
   }
 
-  append(event: Event, value = NO_VALUE): void {
+  append(event: Event, valueChange = NO_VALUE_CHANGE): void {
     const start = this.#writer.length;
     encodeEvent(this.#writer, event);
-    this.#assignToRow(start, event, value);
-    this.dropValue(event.main, value.droppedSub);
+    this.#assignToRow(start, event, valueChange);
+    this.dropValue(event.main, valueChange.droppedSub);
     this.repeatedChanges?.record(event, event.kind === "put" ? event.kv : undefined);
   }
 
-  /** The same as `append` with a delete, without an object for the event and its key-value. */
+  /** Appends a delete event like `append`, but needs no objects for the event and its key-value. */
   appendDelete(key: Uint8Array, event: Omit<Event, "kind" | "kv">): void {
     const start = this.#writer.length;
     encodeDelete(this.#writer, key, event);
-    this.#assignToRow(start, event, NO_VALUE);
+    this.#assignToRow(start, event, NO_VALUE_CHANGE);
     this.repeatedChanges?.record(event, undefined);
   }
 
-  /**
-   * Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never
-   * visible.
-   */
+  /** Marks the event row of the put at (`main`, `droppedSub`) as holding no referenced large value. The key changed again within the same revision, so the version of that put was never visible. */
   dropValue(main: Revision, droppedSub: number | undefined): void {
     if (droppedSub === undefined) return;
-    const row = this.#rows.findLast((candidate) => candidate.main === main && candidate.sub === droppedSub);
+    const row = this.#rowStarts.findLast((candidate) => candidate.main === main && candidate.sub === droppedSub);
     if (row !== undefined) row.holdsValue = false;
   }
 
@@ -104,22 +95,19 @@ export class EventRecorder {
     { main, sub }: Pick<Event, "main" | "sub">,
     { holdsValue, supersededValue }: ValueChange,
   ): void {
-    const row = this.#rows.at(-1);
-    const isFull =
+    const row = this.#rowStarts.at(-1);
+    const isRowFull =
       row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && start > row.offset;
     const startsNewRow =
-      row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub);
-    if (startsNewRow) this.#rows.push({ offset: start, main, sub, holdsValue, supersededValue });
-    this.#main = main;
-    this.#sub = sub;
+      row === undefined || isRowFull || holdsValue || row.holdsValue || !this.#followsLastEvent(main, sub);
+    if (startsNewRow) this.#rowStarts.push({ offset: start, main, sub, holdsValue, supersededValue });
+    this.#lastMainRevision = main;
+    this.#lastSubRevision = sub;
   }
 
-  /**
-   * Whether an event directly follows the last one. Only then may it go into the same row, because a row
-   * stores only the revision of its first event.
-   */
-  #isNext(main: Revision, sub: number): boolean {
-    return main === this.#main ? sub === this.#sub + 1 : main === this.#main + 1 && sub === 0;
+  /** Returns whether an event directly follows the previous event. Only then may the two share a row, because a row stores only the revision of its first event. */
+  #followsLastEvent(main: Revision, sub: number): boolean {
+    return main === this.#lastMainRevision ? sub === this.#lastSubRevision + 1 : main === this.#lastMainRevision + 1 && sub === 0;
   }
 
   /**
@@ -130,24 +118,24 @@ export class EventRecorder {
   }
 
   /**
-   * Puts the rows into `batch`, which must copy them at once, and starts again.
+   * Puts the event rows into `batch`, which must copy them at once, and resets the recorder.
    *
-   * @returns The bytes of the rows, keys and values.
+   * @returns The total size of the rows' keys and values.
    */
   flush(batch: { put(column: "event", key: Uint8Array, value: Uint8Array): void }): number {
-    const rows = this.#rows;
+    const rows = this.#rowStarts;
     let bytes = 0;
     for (let index = 0; index < rows.length; index += 1) {
       const { offset, main, sub, holdsValue, supersededValue } = rows[index]!;
-      const key = eventRowKey(main, sub, this.#keys);
-      const link = holdsValue ? supersededValue : undefined;
+      const key = eventRowKey(main, sub, this.#rowKeyScratch);
+      const supersededValueLocation = holdsValue ? supersededValue : undefined;
       // The header overwrites the end of the previous row, which the batch has already copied. This saves a
       // copy of each value.
       const value = this.#writer.view(
-        offset - eventRowHeaderBytes(link),
+        offset - eventRowHeaderBytes(supersededValueLocation),
         rows[index + 1]?.offset ?? this.#writer.length,
       );
-      writeEventRowHeader(value, holdsValue, link);
+      writeEventRowHeader(value, holdsValue, supersededValueLocation);
       batch.put("event", key, value);
       bytes += key.length + value.length;
     }
@@ -156,7 +144,7 @@ export class EventRecorder {
   }
 
   #reset(): void {
-    this.#rows = [];
+    this.#rowStarts = [];
     this.#writer.reset(RETAINED_BUFFER_BYTES_MAX);
     this.#writer.raw(HEADER_PADDING);
   }

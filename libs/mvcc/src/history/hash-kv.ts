@@ -27,10 +27,10 @@ export interface IncrementalHash extends Disposable {
   step(work: number): number | undefined;
 }
 
-/** This many bytes of a row count as one more row. */
-const BYTES_PER_WORK = 4096;
+/** The work of hashing is measured in rows. A large row counts as one extra row for each this many bytes. */
+const BYTES_PER_WORK_UNIT = 4096;
 /** How many bytes are buffered before they are hashed. */
-const HASHED_BYTES_MIN = 16 * 1024;
+const HASH_BUFFER_BYTES = 16 * 1024;
 const RETAINED_BUFFER_BYTES_MAX = 1 << 20;
 
 /** The cost of a row, in the unit of {@link IncrementalHash.step}. */
@@ -39,7 +39,7 @@ export function rowWork(row: Row): number {
 }
 
 function workToRead(bytes: number): number {
-  return Math.floor(bytes / BYTES_PER_WORK);
+  return Math.floor(bytes / BYTES_PER_WORK_UNIT);
 }
 
 /**
@@ -56,10 +56,10 @@ function workToRead(bytes: number): number {
  * All iterators are opened in the constructor, so later writes don't show.
  */
 export class KeyValueHash implements IncrementalHash {
-  readonly #upTo: Revision;
+  readonly #lastRevision: Revision;
   readonly #compactRevision: Revision;
-  readonly #latest: RowIterator;
-  readonly #history: VersionRows;
+  readonly #latestRows: RowIterator;
+  readonly #historyRows: VersionRows;
   readonly #eventRows: RowIterator;
   readonly #crc: DeferredValuesCrc;
   #latestRow: Row | undefined;
@@ -72,13 +72,13 @@ export class KeyValueHash implements IncrementalHash {
 
   /** @param deferredValuesMax How many large values may be pending before they are read. */
   constructor(view: ReadView, upTo: Revision, compactRevision: Revision, deferredValuesMax?: number) {
-    this.#upTo = upTo;
+    this.#lastRevision = upTo;
     this.#compactRevision = compactRevision;
     this.#revisionKey[8] = 0x5f; // "_"
-    this.#latest = view.scan("latest", EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
+    this.#latestRows = view.scan("latest", EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
       expect: Infinity,
     });
-    this.#history = new VersionRows(view, EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
+    this.#historyRows = new VersionRows(view, EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
       expect: Infinity,
     });
     this.#eventRows = view.scan("event", firstEventRow(view, (compactRevision + 1) as Revision), undefined, {
@@ -86,8 +86,8 @@ export class KeyValueHash implements IncrementalHash {
     });
     this.#crc = new DeferredValuesCrc(view, deferredValuesMax);
     this.#crc.add(utf8("key"));
-    this.#latestRow = this.#latest.next();
-    this.#historyRow = this.#history.next();
+    this.#latestRow = this.#latestRows.next();
+    this.#historyRow = this.#historyRows.next();
   }
 
   step(work: number): number | undefined {
@@ -101,8 +101,8 @@ export class KeyValueHash implements IncrementalHash {
   }
 
   [Symbol.dispose](): void {
-    this.#latest[Symbol.dispose]();
-    this.#history[Symbol.dispose]();
+    this.#latestRows[Symbol.dispose]();
+    this.#historyRows[Symbol.dispose]();
     this.#eventRows[Symbol.dispose]();
     this.#crc[Symbol.dispose]();
   }
@@ -117,25 +117,25 @@ export class KeyValueHash implements IncrementalHash {
     return this.#crc.hasPendingChunks ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
-  /** Reads the next row of `latest` or `history`, by key. At most one version of each key was readable. */
+  /** Reads the next row of `latestRow` or `history` in key order, and hashes its version if that was visible at the compact revision. At most one version of each key was visible then. */
   #hashRetainedVersion(): number {
-    const latest = this.#latestRow;
-    const past = this.#historyRow;
-    const pastKey = past && userKeyOfPrefix(prefixOfHistoryKey(past.key));
-    const revision = Math.min(this.#compactRevision, this.#upTo);
-    if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
-      // If the value is separate, the version is hashed with its row of `history`.
-      const isRetained = !hasSeparateValue(latest.value) && modRevisionOfLatest(latest.value) <= revision;
-      if (isRetained) this.#add(decodeLatestVersion(latest.key, latest.value), 0);
-      this.#latestRow = this.#latest.next();
-      return rowWork(latest);
+    const latestRow = this.#latestRow;
+    const historyRow = this.#historyRow;
+    const historyUserKey = historyRow && userKeyOfPrefix(prefixOfHistoryKey(historyRow.key));
+    const revision = Math.min(this.#compactRevision, this.#lastRevision);
+    if (latestRow !== undefined && (historyUserKey === undefined || compareBytes(latestRow.key, historyUserKey) < 0)) {
+      // In state format 2, a large value is stored only in `history`. Such a version is hashed when its `history` row is read.
+      const isRetained = !hasSeparateValue(latestRow.value) && modRevisionOfLatest(latestRow.value) <= revision;
+      if (isRetained) this.#hashVersion(decodeLatestVersion(latestRow.key, latestRow.value), 0);
+      this.#latestRow = this.#latestRows.next();
+      return rowWork(latestRow);
     }
-    const { key, value, superseding } = past!;
-    const mod = modRevisionOfHistoryKey(key);
-    const isRetained = mod <= revision && superseding > this.#compactRevision;
-    if (isRetained) this.#add(decodeHistoryVersion(pastKey!, mod, value), 0);
-    this.#historyRow = this.#history.next();
-    return rowWork(past!);
+    const { key, value, superseding } = historyRow!;
+    const modRevision = modRevisionOfHistoryKey(key);
+    const isRetained = modRevision <= revision && superseding > this.#compactRevision;
+    if (isRetained) this.#hashVersion(decodeHistoryVersion(historyUserKey!, modRevision, value), 0);
+    this.#historyRow = this.#historyRows.next();
+    return rowWork(historyRow!);
   }
 
   /**
@@ -152,16 +152,16 @@ export class KeyValueHash implements IncrementalHash {
       this.#eventIndex = 0;
       return rowWork(row);
     }
-    if (event.main > this.#upTo) return 0;
+    if (event.main > this.#lastRevision) return 0;
     this.#eventIndex += 1;
     if (event.main > this.#compactRevision) {
-      if (event.kind === "put") this.#add(event.kv, event.sub);
+      if (event.kind === "put") this.#hashVersion(event.kv, event.sub);
       else this.#addTombstone(event);
     }
     return 1;
   }
 
-  #add(version: StoredVersion, sub: number): void {
+  #hashVersion(version: StoredVersion, sub: number): void {
     const { modRevision, value } = version;
     this.#addRevision(modRevision, sub);
     writeBeforeValue(this.#writer, version);
@@ -187,7 +187,7 @@ export class KeyValueHash implements IncrementalHash {
   }
 
   #flushIfFull(): void {
-    if (this.#writer.length >= HASHED_BYTES_MIN) this.#flushBuffer();
+    if (this.#writer.length >= HASH_BUFFER_BYTES) this.#flushBuffer();
   }
 
   #flushBuffer(): void {

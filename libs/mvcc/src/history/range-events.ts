@@ -39,31 +39,23 @@ export interface EventStore {
 }
 
 export interface RangeEventsLimits {
-  /**
-   * The versions are tried once the scan has met this many events of other keys, and several for each event
-   * of the ranges.
-   */
+  /** After the event scan has skipped this many events of other keys, the reader tries to reconstruct the events from the versions in the requested ranges instead. Each matching event raises the threshold by a few events. */
   readonly skippedEventsMin: number;
-  /** The most rows that are read for the versions. If the ranges have more, the event scan continues. */
+  /** The maximum number of `latest` and `history` rows that are read to reconstruct events. If the ranges have more rows, the event scan continues instead. */
   readonly rowsMax: number;
 }
 
 /** The default limits. Reading 4096 rows takes about 10 ms. */
-const LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 };
-const SKIPPED_PER_MATCH = 4;
+const DEFAULT_LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 };
+const SKIPPED_EVENTS_PER_MATCH = 4;
 /** Opening the two scans of a range takes as long as reading this many rows. */
-const ROWS_PER_RANGE = 32;
-/**
- * The cost, in rows, of scanning the events of one revision, which may decode a large row for a few events.
- */
-const ROWS_PER_REVISION = 200;
-/**
- * How many older versions are read before a seek skips the others. Seeks are rare, because each drops up to
- * as many rows that the engine has read ahead, and those rows aren't counted.
- */
+const RANGE_COST_IN_ROWS = 32;
+/** The cost of scanning the events of one revision, measured in rows read. The cost is high, because the scan may decode a large event row for only a few events. */
+const REVISION_SCAN_COST_IN_ROWS = 200;
+/** How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is high because each seek discards up to as many rows that the engine has read ahead, and those rows don't count against the row limit. */
 const OLDER_ROWS_BEFORE_SEEK = 512;
-/** The bytes that count as one more row against the limit. */
-const ROW_BYTES = 1024;
+/** A large row counts against the row limit as one extra row for each this many bytes. */
+const BYTES_PER_EXTRA_ROW = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
@@ -77,8 +69,7 @@ export interface ScannedEvent {
 }
 
 /**
- * Like {@link readEvents}, but may leave out the events outside `ranges`. An event that is the only matching
- * one of its revision may have 0 in place of its sub revision.
+ * Like {@link readEvents}, but may leave out the events outside `ranges`. If only one event of a revision is inside the ranges, its sub-revision may be reported as 0.
  *
  * @param ranges The ranges must not overlap. `undefined` means all keys.
  * @param onWork Is called with the work that yields no event, counted in rows.
@@ -88,62 +79,62 @@ export function* readRangeEvents(
   from: Pick<Event, "main" | "sub">,
   ranges: readonly KeyRange[] | undefined,
   onWork: (rows: number) => void,
-  { skippedEventsMin, rowsMax }: RangeEventsLimits = LIMITS,
+  { skippedEventsMin, rowsMax }: RangeEventsLimits = DEFAULT_LIMITS,
 ): Generator<ScannedEvent, void, undefined> {
-  const keys = ranges && toIntervals(ranges);
+  const keyIntervals = ranges && toIntervals(ranges);
   const classify = (event: Event): ScannedEvent => ({
     event,
-    isInRanges: keys?.has(binaryString(event.kv.key)) ?? true,
+    isInRanges: keyIntervals?.has(binaryString(event.kv.key)) ?? true,
   });
-  let mayTryVersions = ranges !== undefined;
-  let skipped = 0;
-  let reconstructed: { readonly changes: readonly Change[]; readonly at: Event } | undefined;
+  let mayTryReconstruction = ranges !== undefined;
+  let skippedEventCount = 0;
+  let reconstructed: { readonly changes: readonly ReconstructedChange[]; readonly at: Event } | undefined;
   for (const event of repeatedChanges.examine(readEvents(view, from.main, from.sub), from.main, from.sub)) {
-    // The versions that ended at the compact revision may be deleted already.
+    // Compaction may already have deleted the versions that were superseded at the compact revision.
     const areVersionsComplete = event.main > compactRevision && event.main >= repeatedChanges.repeatFreeFrom;
-    if (mayTryVersions && skipped >= skippedEventsMin && areVersionsComplete) {
-      mayTryVersions = false;
-      const search = new RangeChanges(view, event.main, rowsMax);
-      const changes = search.collect(ranges!);
-      onWork(search.readRows);
+    if (mayTryReconstruction && skippedEventCount >= skippedEventsMin && areVersionsComplete) {
+      mayTryReconstruction = false;
+      const changeCollector = new RangeChangeCollector(view, event.main, rowsMax);
+      const changes = changeCollector.collect(ranges!);
+      onWork(changeCollector.readRows);
       reconstructed = changes && { changes, at: event };
       if (reconstructed !== undefined) break;
     }
-    const scanned = classify(event);
-    skipped += scanned.isInRanges ? -SKIPPED_PER_MATCH : 1;
-    yield scanned;
+    const scannedEvent = classify(event);
+    skippedEventCount += scannedEvent.isInRanges ? -SKIPPED_EVENTS_PER_MATCH : 1;
+    yield scannedEvent;
   }
   if (reconstructed === undefined) return;
 
-  let pending: Change[] = [];
+  let pendingChanges: ReconstructedChange[] = [];
   let pendingBytes = 0;
   for (const [main, changes] of Map.groupBy(reconstructed.changes, (change) => change.main)) {
     const fromSub = main === reconstructed.at.main ? reconstructed.at.sub : 0;
     // Sub revisions are stored only in the rows that refer to a large value. Without them, the order of
     // several changes is unknown.
-    const isOrdered =
+    const isOrderKnown =
       changes.every(({ sub }) => sub !== undefined) || (changes.length === 1 && fromSub === 0);
-    for (const change of isOrdered ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
+    for (const change of isOrderKnown ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
       if ((change.sub ?? 0) < fromSub) continue;
       pendingBytes += change.version?.value.length ?? 0;
-      pending.push(change);
-      if (pending.length < READ_AHEAD.events && pendingBytes < READ_AHEAD.bytes) continue;
-      yield* toEvents(view, pending);
-      pending = [];
+      pendingChanges.push(change);
+      if (pendingChanges.length < READ_AHEAD.events && pendingBytes < READ_AHEAD.bytes) continue;
+      yield* toEvents(view, pendingChanges);
+      pendingChanges = [];
       pendingBytes = 0;
     }
-    if (isOrdered) continue;
-    yield* toEvents(view, pending);
-    pending = [];
+    if (isOrderKnown) continue;
+    yield* toEvents(view, pendingChanges);
+    pendingChanges = [];
     pendingBytes = 0;
-    onWork(ROWS_PER_REVISION);
+    onWork(REVISION_SCAN_COST_IN_ROWS);
     for (const event of readEvents(view, main, fromSub, main)) yield classify(event);
   }
-  yield* toEvents(view, pending);
+  yield* toEvents(view, pendingChanges);
 }
 
 /** An event, as reconstructed from the versions of its key. */
-interface Change {
+interface ReconstructedChange {
   readonly main: Revision;
   readonly sub: number | undefined;
   readonly key: Uint8Array;
@@ -153,13 +144,13 @@ interface Change {
 }
 
 /** Finds the changes from a revision on in `latest` and `history`. */
-class RangeChanges {
-  readonly #changes: Change[] = [];
+class RangeChangeCollector {
+  readonly #changes: ReconstructedChange[] = [];
   /**
    * The oldest put of each key that was found so far. The versions of a key are read from the newest to the
    * oldest.
    */
-  readonly #oldestPuts = new Map<string, Change>();
+  readonly #oldestPuts = new Map<string, ReconstructedChange>();
   #rowsLeft: number;
 
   constructor(
@@ -179,9 +170,9 @@ class RangeChanges {
    *
    * @returns `undefined` if the ranges have too many rows, or rows of state format 2.
    */
-  collect(ranges: readonly KeyRange[]): readonly Change[] | undefined {
-    if (ranges.length * ROWS_PER_RANGE > this.#rowsLeft) return undefined;
-    this.#rowsLeft -= ranges.length * ROWS_PER_RANGE;
+  collect(ranges: readonly KeyRange[]): readonly ReconstructedChange[] | undefined {
+    if (ranges.length * RANGE_COST_IN_ROWS > this.#rowsLeft) return undefined;
+    this.#rowsLeft -= ranges.length * RANGE_COST_IN_ROWS;
     for (const range of ranges) {
       const to = exclusiveEnd(range);
       if (!isSingleKey(range) && this.#hasTooManyKeys(range.key, to)) return undefined;
@@ -191,8 +182,8 @@ class RangeChanges {
   }
 
   #hasTooManyKeys(from: Uint8Array, to: Uint8Array | undefined): boolean {
-    const counted = this.view.countKeys?.(from, to, { readMax: this.#rowsLeft + 1 });
-    return counted !== undefined && (counted.next !== undefined || counted.count > this.#rowsLeft);
+    const keyCount = this.view.countKeys?.(from, to, { readMax: this.#rowsLeft + 1 });
+    return keyCount !== undefined && (keyCount.next !== undefined || keyCount.count > this.#rowsLeft);
   }
 
   #readLatest(from: Uint8Array, to: Uint8Array | undefined): boolean {
@@ -210,15 +201,15 @@ class RangeChanges {
     using rows = this.view.scan("history", historyPrefix(from), to && historyPrefix(to));
     let olderRows = 0;
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      const superseding = readSupersedingRevision(row.value);
-      if (superseding === 0 || !this.#chargeRow(row)) return false;
+      const supersedingRevision = readSupersedingRevision(row.value);
+      if (supersedingRevision === 0 || !this.#chargeRow(row)) return false;
       const prefix = prefixOfHistoryKey(row.key);
-      if (superseding >= this.from) {
-        const mod = modRevisionOfHistoryKey(row.key);
-        const version = decodeHistoryVersion(userKeyOfPrefix(prefix), mod, row.value);
-        this.#addSuperseded(version, superseding);
+      if (supersedingRevision >= this.from) {
+        const modRevision = modRevisionOfHistoryKey(row.key);
+        const version = decodeHistoryVersion(userKeyOfPrefix(prefix), modRevision, row.value);
+        this.#addSuperseded(version, supersedingRevision);
         const sub = historyHasValueReference(row.value) ? readValueReference(row.value).sub : undefined;
-        if (mod >= this.from) this.#addPut(version, sub);
+        if (modRevision >= this.from) this.#addPut(version, sub);
       } else olderRows += 1;
       if (olderRows < OLDER_ROWS_BEFORE_SEEK) continue;
       rows.seek(historyAfterPrefix(prefix));
@@ -229,7 +220,7 @@ class RangeChanges {
 
   /** Counts a row against the limit, and returns false if the limit is exceeded. */
   #chargeRow({ key, value }: Row): boolean {
-    this.#rowsLeft -= 1 + Math.floor((key.length + value.length) / ROW_BYTES);
+    this.#rowsLeft -= 1 + Math.floor((key.length + value.length) / BYTES_PER_EXTRA_ROW);
     return this.#rowsLeft >= 0;
   }
 
@@ -247,7 +238,7 @@ class RangeChanges {
   }
 }
 
-function* toEvents(view: ReadView, changes: readonly Change[]): Generator<ScannedEvent, void, undefined> {
+function* toEvents(view: ReadView, changes: readonly ReconstructedChange[]): Generator<ScannedEvent, void, undefined> {
   const puts = withValues(
     view,
     changes.flatMap(({ version }) => version ?? []),

@@ -21,8 +21,8 @@ import { hasSeparateValue, decodeEndRow, isEndRowKey } from "../migrations/separ
 /**
  * Returns the version in a row of `latest` if it was readable at the compact revision.
  *
- * @param compactRevision -1 if the store was never compacted, so that `event` has everything.
- * @returns `undefined` also if the value is separate. The version is then in `history`.
+ * @param compactRevision -1 if the store was never compacted, so that the `event` column has everything.
+ * @returns `undefined` also for a large value of state format 2, whose version is stored in `history`.
  */
 export function retainedLatestVersion(
   key: Uint8Array,
@@ -34,49 +34,42 @@ export function retainedLatestVersion(
     : undefined;
 }
 
-/**
- * Selects the versions in `history` that were readable at the compact revision. Rows must come in order,
- * because an end row belongs to the version before it.
- */
+/** Selects the versions in the `history` column that were readable at the compact revision. Rows must be added in key order, because state format 2 stores the revision that superseded a version in an "end row" right after the version's row. */
 export class RetainedHistoryFilter {
-  /** A version whose end row may be the next row. */
-  #pending: StoredVersion | undefined;
+  /** A version of state format 2 whose superseding revision isn't known yet, because it may be in the next row (the version's "end row"). */
+  #versionAwaitingEndRow: StoredVersion | undefined;
 
   /**
-   * Adds the next row.
+   * Adds the next row of `history`.
    *
-   * @returns The versions that are now known to be readable: that of this row, that of the previous row, or
-   *   both.
+   * @returns The versions that are now known to have been readable at the compact revision: this row's version, the previous row's version, both or none.
    */
   add(rowKey: Uint8Array, row: Uint8Array, compactRevision: Revision): readonly StoredVersion[] {
     if (isEndRowKey(rowKey)) {
-      const retained = decodeEndRow(row) > compactRevision ? this.end() : [];
-      this.#pending = undefined;
-      return retained;
+      const retainedVersions = decodeEndRow(row) > compactRevision ? this.end() : [];
+      this.#versionAwaitingEndRow = undefined;
+      return retainedVersions;
     }
-    const previous = this.end();
-    const mod = modRevisionOfHistoryKey(rowKey);
-    if (mod > compactRevision) return previous;
-    const superseding = readSupersedingRevision(row);
-    if (superseding !== 0 && superseding <= compactRevision) return previous;
-    const kv = decodeHistoryVersion(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), mod, row);
-    if (superseding !== 0) return [...previous, kv];
-    this.#pending = kv;
-    return previous;
+    const previousVersions = this.end();
+    const modRevision = modRevisionOfHistoryKey(rowKey);
+    if (modRevision > compactRevision) return previousVersions;
+    const supersedingRevision = readSupersedingRevision(row);
+    if (supersedingRevision !== 0 && supersedingRevision <= compactRevision) return previousVersions;
+    const kv = decodeHistoryVersion(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), modRevision, row);
+    if (supersedingRevision !== 0) return [...previousVersions, kv];
+    this.#versionAwaitingEndRow = kv;
+    return previousVersions;
   }
 
-  /** Must be called after the last row. */
+  /** Returns the last version if it was held back to wait for its superseding revision. Must be called after the last row. */
   end(): readonly StoredVersion[] {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    return pending === undefined ? [] : [pending];
+    const pendingVersion = this.#versionAwaitingEndRow;
+    this.#versionAwaitingEndRow = undefined;
+    return pendingVersion === undefined ? [] : [pendingVersion];
   }
 }
 
-/**
- * The put in an event row that holds the large value of a version at or before the compact revision. That
- * version may be unreadable by now: only `latest` and `history` tell.
- */
+/** Returns the key-value of an event row if the row holds a large value that was put at or before the compact revision. The version may have been superseded and compacted since. Only the `latest` and `history` columns show whether it is still readable. */
 export function retainedLargeValue(
   rowKey: Uint8Array,
   row: Uint8Array,

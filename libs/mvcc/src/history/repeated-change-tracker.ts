@@ -10,23 +10,20 @@ import type { Event, Revision } from "../model/types";
  */
 export class RepeatedChangeTracker {
   /** The revision after the last recorded one that changed a key twice. */
-  #afterLastRepeat = 0;
-  /** The revisions from here on were recorded, or were read and found to be repeat-free. */
-  #verifiedFrom: number;
-  /**
-   * The earlier events that were read without a gap: the revision from which all of them were repeat-free,
-   * and the position of the last one.
-   */
+  #revisionAfterLastRepeat = 0;
+  /** From this revision on, all events were checked for keys that change twice in one revision, either when they were written or when they were read. */
+  #verifiedFromRevision: number;
+  /** The contiguous run of older events that readers have scanned. `from` is the revision from which no scanned revision changes a key twice. `main` and `sub` are the position of the last scanned event. */
   #scannedRun = { from: Infinity, main: 0, sub: 0 };
 
   /** @param revision The store's current revision. All later events must be passed to {@link record}. */
   constructor(revision: Revision) {
-    this.#verifiedFrom = revision + 1;
+    this.#verifiedFromRevision = revision + 1;
   }
 
-  /** The revision from which all revisions are known to be repeat-free. */
+  /** The revision from which on it is known that no revision changes a key twice. */
   get repeatFreeFrom(): Revision {
-    return Math.max(this.#verifiedFrom, this.#afterLastRepeat) as Revision;
+    return Math.max(this.#verifiedFromRevision, this.#revisionAfterLastRepeat) as Revision;
   }
 
   /**
@@ -35,7 +32,7 @@ export class RepeatedChangeTracker {
    * @param kv The key-value of a put; `undefined` for a delete.
    */
   record(event: Omit<Event, "kind" | "kv">, kv: Event["kv"] | undefined): void {
-    if (!isFirstChange(event, kv)) this.#afterLastRepeat = event.main + 1;
+    if (!isFirstChange(event, kv)) this.#revisionAfterLastRepeat = event.main + 1;
   }
 
   /**
@@ -47,14 +44,14 @@ export class RepeatedChangeTracker {
     from: Revision,
     fromSub: number,
   ): Generator<Event, void, undefined> {
-    if (from >= this.#verifiedFrom) return yield* events;
-    const last = this.#scannedRun;
-    const continues = from >= last.from && (from - last.main || fromSub - last.sub) <= 0;
-    const run = continues ? last : { from: fromSub > 0 ? from + 1 : from, main: from, sub: fromSub };
+    if (from >= this.#verifiedFromRevision) return yield* events;
+    const previousRun = this.#scannedRun;
+    const continuesPreviousRun = from >= previousRun.from && (from - previousRun.main || fromSub - previousRun.sub) <= 0;
+    const run = continuesPreviousRun ? previousRun : { from: fromSub > 0 ? from + 1 : from, main: from, sub: fromSub };
     this.#scannedRun = run;
     for (const event of events) {
       const { main, sub } = event;
-      if (main >= this.#verifiedFrom) this.#verifiedFrom = Math.min(this.#verifiedFrom, run.from);
+      if (main >= this.#verifiedFromRevision) this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
       if ((main - run.main || sub - run.sub) > 0) {
         run.main = main;
         run.sub = sub;
@@ -63,7 +60,7 @@ export class RepeatedChangeTracker {
         run.from = Math.max(run.from, main + 1);
       yield event;
     }
-    this.#verifiedFrom = Math.min(this.#verifiedFrom, run.from);
+    this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
   }
 }
 

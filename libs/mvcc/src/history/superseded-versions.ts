@@ -12,18 +12,16 @@ import type { Event, ValueLocation } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
-/**
- * The limits of one lookup: its rows, and their bytes according to the events. A row may contain its value.
- */
-const LOOKUPS_MAX = 256;
+/** The maximum number of rows in one batched lookup. `LOOKUP_BYTES_MAX` limits their total size, as estimated from the events, because a row may contain its value. */
+const LOOKUP_ROWS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
 /** The rows of a superseded version. */
 export interface SupersededRows {
   readonly rows: readonly (readonly [column: MvccColumn, key: Uint8Array])[];
-  /** Bytes of the rows, keys and values. */
+  /** The total size of the rows' keys and values. */
   readonly bytes: number;
-  /** Bytes that had to be read to find them. */
+  /** The number of bytes that had to be read to find these rows. */
   readonly readBytes: number;
 }
 
@@ -36,9 +34,9 @@ const NO_ROWS: SupersededRows = { rows: [], bytes: 0, readBytes: 0 };
  */
 export class SupersededVersions {
   /** Versions that have been looked up, by key in `history`. */
-  readonly #lookedUp = new Map<string, SupersededRows>();
-  /** Versions that were returned. */
-  readonly #taken = new Set<string>();
+  readonly #prefetchedVersions = new Map<string, SupersededRows>();
+  /** The `history` keys of the versions that `take` has already returned. */
+  readonly #returnedHistoryKeys = new Set<string>();
 
   /** @param inlineBytesMax Values up to this length are always in the row. */
   constructor(
@@ -51,37 +49,34 @@ export class SupersededVersions {
    * once.
    *
    * @param events The events of one row. The versions of later events are looked up in advance.
-   * @param value The location of the superseded value, if the event's row records it.
+   * @param valueLocation The location of the superseded value, if the event's row records it.
    */
-  take(events: readonly Event[], index: number, value: ValueLocation | undefined): SupersededRows {
+  take(events: readonly Event[], index: number, valueLocation: ValueLocation | undefined): SupersededRows {
     const event = events[index]!;
     const key = supersededHistoryKey(event);
-    const name = binaryString(key);
+    const keyString = binaryString(key);
     // A key that changes twice in one revision supersedes the same version twice.
-    if (this.#taken.has(name)) return NO_ROWS;
-    this.#taken.add(name);
-    if (value !== undefined || !this.#needsLookup(event)) return rowsFromEvent(event, key, value);
-    if (!this.#lookedUp.has(name)) this.#lookUp(events, index);
-    const rows = this.#lookedUp.get(name)!;
-    this.#lookedUp.delete(name);
+    if (this.#returnedHistoryKeys.has(keyString)) return NO_ROWS;
+    this.#returnedHistoryKeys.add(keyString);
+    if (valueLocation !== undefined || !this.#needsLookup(event)) return rowsFromEvent(event, key, valueLocation);
+    if (!this.#prefetchedVersions.has(keyString)) this.#lookUp(events, index);
+    const rows = this.#prefetchedVersions.get(keyString)!;
+    this.#prefetchedVersions.delete(keyString);
     return rows;
   }
 
-  /**
-   * True if the value may be large, or the event lacks the size, as the second change of a key within a
-   * revision does.
-   */
+  /** Returns true if the superseded version's row must be read: either its value may be large and stored elsewhere, or the event lacks the row's size. The size is missing for the second change of a key within one revision. */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
     return historyBytes === 0 || historyBytes > historyRowBytes(kv.key, this.inlineBytesMax);
   }
 
-  #lookUp(events: readonly Event[], from: number): void {
+  #lookUp(events: readonly Event[], startIndex: number): void {
     const keys: Uint8Array[] = [];
     let bytes = 0;
     for (
-      let index = from;
-      index < events.length && keys.length < LOOKUPS_MAX && bytes < LOOKUP_BYTES_MAX;
+      let index = startIndex;
+      index < events.length && keys.length < LOOKUP_ROWS_MAX && bytes < LOOKUP_BYTES_MAX;
       index += 1
     ) {
       const event = events[index]!;
@@ -91,7 +86,7 @@ export class SupersededVersions {
     }
     const rows = this.view.getMany("history", keys);
     for (const [index, key] of keys.entries())
-      this.#lookedUp.set(binaryString(key), rowsFromHistory(key, rows[index]));
+      this.#prefetchedVersions.set(binaryString(key), rowsFromHistory(key, rows[index]));
   }
 }
 
@@ -103,11 +98,11 @@ function supersededHistoryKey({ kv, supersededRevision }: Event): Uint8Array {
 function rowsFromEvent(
   { kv, supersededRevision, historyBytes }: Event,
   key: Uint8Array,
-  value: ValueLocation | undefined,
+  valueLocation: ValueLocation | undefined,
 ): SupersededRows {
-  if (value === undefined || value.rowBytes === 0)
+  if (valueLocation === undefined || valueLocation.rowBytes === 0)
     return { rows: [["history", key]], bytes: historyBytes, readBytes: 0 };
-  const { sub, rowBytes } = value;
+  const { sub, rowBytes } = valueLocation;
   const rows = [["history", key] as const, ["event", eventRowKey(supersededRevision, sub)] as const];
   return { rows, bytes: historyRowBytes(kv.key, REFERENCE_BYTES) + rowBytes, readBytes: 0 };
 }

@@ -1,6 +1,6 @@
 /**
  * The rows of state format 2, which stored a value above 4 KiB *separately*: in `history` from the start, and
- * not in `latest`.
+ * not in `latestRow`.
  *
  *    latest     the usual header, with 80 as the first byte of its version field; then the length of the value (8 bytes)
  *    history    the usual row with the value. It never changes, so its superseding revision is 0
@@ -19,28 +19,28 @@ const VERSION_OFFSET = 16;
 const SEPARATE_VALUE_FLAG = 0x80;
 const NUMBER_BYTES = 8;
 
-/** Size of an end row without its key. */
+/** The size of the value of an end row, the row in which state format 2 records the revision that superseded a version. */
 export const END_ROW_BYTES = NUMBER_BYTES;
 
-/** True if the value of this row of `latest` is in `history`. */
-export function hasSeparateValue(latest: Uint8Array): boolean {
-  return latest[VERSION_OFFSET] === SEPARATE_VALUE_FLAG;
+/** True if the value of this row of `latestRow` is in `history`. */
+export function hasSeparateValue(latestRow: Uint8Array): boolean {
+  return latestRow[VERSION_OFFSET] === SEPARATE_VALUE_FLAG;
 }
 
-export function separateValueBytes(latest: Uint8Array): number {
-  return readUint64(latest, HEADER_BYTES);
+export function separateValueBytes(latestRow: Uint8Array): number {
+  return readUint64(latestRow, HEADER_BYTES);
 }
 
-/** Converts a row of `latest` with an inline value to the form whose value is in `history`. */
-export function toSeparateLatestRow(inline: Uint8Array): Uint8Array {
+/** Converts a row of `latestRow` with an inline value to the form whose value is in `history`. */
+export function toSeparateLatestRow(inlineRow: Uint8Array): Uint8Array {
   const row = new Uint8Array(HEADER_BYTES + NUMBER_BYTES);
-  row.set(inline.subarray(0, HEADER_BYTES));
+  row.set(inlineRow.subarray(0, HEADER_BYTES));
   row[VERSION_OFFSET] = SEPARATE_VALUE_FLAG;
-  writeUint64(row, HEADER_BYTES, inline.length - HEADER_BYTES);
+  writeUint64(row, HEADER_BYTES, inlineRow.length - HEADER_BYTES);
   return row;
 }
 
-/** The key of the end row of the version at `rowKey`. */
+/** Returns the key of a version's end row: the `history` row in which state format 2 records the revision that superseded the version. */
 export function endRowKey(rowKey: Uint8Array, memory = UNPOOLED_ALLOCATOR): Uint8Array {
   const key = memory.allocate(rowKey.length + 1);
   key.set(rowKey);
@@ -56,9 +56,9 @@ export function isEndRowKey(rowKey: Uint8Array): boolean {
   return rowKey[rowKey.length - NUMBER_BYTES - 2] === 0x01;
 }
 
-export function encodeEndRow(superseding: Revision, memory: Allocator): Uint8Array {
+export function encodeEndRow(supersedingRevision: Revision, memory: Allocator): Uint8Array {
   const row = memory.allocate(END_ROW_BYTES);
-  writeUint64(row, 0, superseding);
+  writeUint64(row, 0, supersedingRevision);
   return row;
 }
 

@@ -7,19 +7,16 @@ interface Interval {
   readonly end: string;
 }
 
-/**
- * A set of keys as half-open intervals of binary strings. The first lookup after a change sorts them; later
- * ones search.
- */
+/** A set of keys, stored as half-open intervals of binary strings. The first lookup after a change sorts and merges the intervals. Later lookups only do a binary search. */
 export class KeyIntervals {
   #intervals: Interval[] = [];
-  #disjoint = true;
+  #isSortedAndDisjoint = true;
 
-  /** Adds start <= key < end. Does nothing if that is empty. */
+  /** Adds the keys with start <= key < end. Does nothing if the interval is empty. */
   add(start: string, end: string): void {
     if (start >= end) return;
     this.#intervals.push({ start, end });
-    this.#disjoint = false;
+    this.#isSortedAndDisjoint = false;
   }
 
   addPoint(key: string): void {
@@ -44,7 +41,7 @@ export class KeyIntervals {
   }
 
   #normalize(): void {
-    if (this.#disjoint) return;
+    if (this.#isSortedAndDisjoint) return;
     const sorted = this.#intervals.sort((a, b) => {
       if (a.start < b.start) return -1;
       return a.start > b.start ? 1 : 0;
@@ -56,6 +53,6 @@ export class KeyIntervals {
       else if (interval.end > last.end) merged[merged.length - 1] = { start: last.start, end: interval.end };
     }
     this.#intervals = merged;
-    this.#disjoint = true;
+    this.#isSortedAndDisjoint = true;
   }
 }

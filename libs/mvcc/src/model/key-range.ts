@@ -19,19 +19,15 @@ export function isEmptyRange(range: KeyRange): boolean {
   return end !== undefined && compareBytes(end, range.key) <= 0;
 }
 
-/**
- * True if `key` is below the exclusive bound `end`. `undefined` means no upper bound.
- *
- * @param end `undefined`: there is no upper end.
- */
+/** True if `key` is below the exclusive bound `end`. `undefined` means no upper bound. */
 export function isBefore(key: Uint8Array, end: Uint8Array | undefined): boolean {
   return end === undefined || compareBytes(key, end) < 0;
 }
 
 export function rangeContains(range: KeyRange, key: Uint8Array): boolean {
-  const order = compareBytes(key, range.key);
-  if (isSingleKey(range)) return order === 0;
-  if (order < 0) return false;
+  const comparison = compareBytes(key, range.key);
+  if (isSingleKey(range)) return comparison === 0;
+  if (comparison < 0) return false;
   const end = upperBound(range);
   return end === undefined || compareBytes(key, end) < 0;
 }

@@ -32,13 +32,13 @@ export class PackedKeyValue implements KeyValue {
   }
 }
 
-type Sized = Readonly<Record<"key" | "value", { readonly length: number }>>;
+type KeyAndValueLengths = Readonly<Record<"key" | "value", { readonly length: number }>>;
 
-export function keyLengthOf(version: Sized): number {
+export function keyLengthOf(version: KeyAndValueLengths): number {
   return version instanceof PackedKeyValue ? version.keyLength : version.key.length;
 }
 
 /** Returns the length of the value, also of a large value that has not been read. */
-export function valueLengthOf(version: Sized): number {
+export function valueLengthOf(version: KeyAndValueLengths): number {
   return version instanceof PackedKeyValue ? version.valueLength : version.value.length;
 }

@@ -19,10 +19,10 @@ export function isSerializableTxn(txn: TxnRequest): boolean {
 
 /** True if either branch holds a put, also in a nested transaction. */
 export function mayPut(txn: TxnRequest): boolean {
-  return txn.success.some(isPutting) || txn.failure.some(isPutting);
+  return txn.success.some(containsPut) || txn.failure.some(containsPut);
 }
 
-function isPutting(op: RequestOp): boolean {
+function containsPut(op: RequestOp): boolean {
   return op.kind === "put" || (op.kind === "txn" && mayPut(op.request));
 }
 

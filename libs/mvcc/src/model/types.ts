@@ -27,19 +27,13 @@ export interface Event {
   readonly sub: number;
   /** A delete has only `key` and `modRevision`; the other fields are 0 or empty. */
   readonly kv: KeyValue;
-  /**
-   * The mod revision of the key before this main revision; 0 if the key didn't exist. `prev_kv` is found
-   * there.
-   */
+  /** The mod revision that the key had before this main revision; 0 if the key didn't exist. The version with this mod revision is the event's `prev_kv`. */
   readonly supersededRevision: Revision;
-  /**
-   * Size of the superseded version's row of `history`, key and value: the bytes that compaction will free. 0
-   * if this change made no such row.
-   */
+  /** The size (key and value) of the `history` row that this change created for the superseded version. Compaction will free these bytes. 0 if the change created no such row. */
   readonly historyBytes: number;
 }
 
-/** The event row that holds the value of a version. Its main revision is the mod revision of the version. */
+/** Locates the event row that holds the large value of a version. The row's main revision isn't stored here, because it equals the version's mod revision. */
 export interface ValueLocation {
   readonly sub: number;
   /** Size of the row, key and value. 0: there is no such row, because the value is inline. */
@@ -89,10 +83,7 @@ export interface DeleteRangeRequest extends KeyRange {
   readonly prevKv: boolean;
 }
 
-/**
- * The compared field and the given value. If the request sets another field of the union, the value is 0 or
- * empty.
- */
+/** The field that a transaction's compare checks, and the operand to compare it with. If the protobuf request sets a different field of its `oneof` than the target names, the operand is 0 or empty. */
 export type CompareTarget =
   | { readonly kind: "version" | "create" | "mod"; readonly operand: number }
   | { readonly kind: "lease"; readonly operand: LeaseId }
@@ -117,7 +108,7 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
-/** A version as `latest` and `history` hold it. */
+/** A version of a key, as stored in the `latest` and `history` columns. A large value may be only a reference that hasn't been read yet. */
 export interface StoredVersion extends Omit<KeyValue, "value"> {
   readonly value: Uint8Array | UnreadValue;
 }
@@ -127,44 +118,39 @@ export interface StoredVersion extends Omit<KeyValue, "value"> {
  * is sent.
  */
 export interface UnreadRange {
-  /** Its revision is above 0. */
+  /** The range request to read. Its `revision` is always set (above 0). */
   readonly request: RangeRequest;
   /**
    * The keys that earlier operations of the same transaction have put or deleted. These keys are read at the
    * next revision.
    */
   readonly changed: readonly KeyRange[];
-  /**
-   * The versions of the changed keys that exist at this operation. It is set only if the transaction changes
-   * a key twice, because then no revision has these versions.
-   */
+  /** The versions that the changed keys have at this point of the transaction. Set only if the transaction changes a key twice, because such intermediate versions can't be read at any revision. */
   readonly interim?: readonly StoredVersion[];
 }
 
-interface PartlyRead {
-  /**
-   * If this is set, the response lacks its key-values. The response to a range also lacks `more` and `count`.
-   */
+interface ResponseWithUnreadRange {
+  /** If set, the response's key-values were too large for memory and must still be read from this range. A range response then also lacks `more` and `count`. */
   readonly unread?: UnreadRange;
 }
 
 /** `revision` in each response is the revision in its header. */
-export interface RangeResponse extends PartlyRead {
+export interface RangeResponse extends ResponseWithUnreadRange {
   readonly revision: Revision;
   readonly kvs: readonly KeyValue[];
   readonly more: boolean;
   readonly count: number;
 }
 
-export interface PutResponse extends PartlyRead {
+export interface PutResponse extends ResponseWithUnreadRange {
   readonly revision: Revision;
   readonly prevKv: KeyValue | undefined;
 }
 
-export interface DeleteRangeResponse extends PartlyRead {
+export interface DeleteRangeResponse extends ResponseWithUnreadRange {
   readonly revision: Revision;
   readonly deleted: number;
-  /** In key order. Empty unless the request asks for them. */
+  /** The deleted key-values, in key order. Empty unless the request sets `prevKv`. */
   readonly prevKvs: readonly KeyValue[];
 }
 

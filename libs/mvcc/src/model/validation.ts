@@ -33,17 +33,14 @@ export type RequestError = {
 export const KEY_BYTES_MAX = 8192;
 
 export interface TxnLimits {
-  /**
-   * Maximum number of compares, and of operations in each branch. A nested transaction gets what its parent
-   * leaves.
-   */
+  /** The maximum number of compares in a transaction, and of operations in each branch. A nested transaction's limit is this number minus what its parent uses. */
   readonly txnOpsMax: number;
 }
 
 export function validateRange(request: RangeRequest): RequestError | undefined {
   if (request.key.length === 0) return { code: "key-not-provided" };
-  const unknown = request.sortOrder === "unknown" || request.sortTarget === "unknown";
-  return unknown ? { code: "invalid-sort-option" } : undefined;
+  const hasUnknownSortOption = request.sortOrder === "unknown" || request.sortTarget === "unknown";
+  return hasUnknownSortOption ? { code: "invalid-sort-option" } : undefined;
 }
 
 export function validatePut(request: PutRequest): RequestError | undefined {
@@ -64,24 +61,24 @@ export function validateDeleteRange(request: DeleteRangeRequest): RequestError |
 export function validateTxn(txn: TxnRequest, limits: TxnLimits): RequestError | undefined {
   const error = validateOperations(txn, limits.txnOpsMax);
   if (error !== undefined) return error;
-  const duplicates = collectChanges(txn.success) === undefined || collectChanges(txn.failure) === undefined;
-  return duplicates ? { code: "duplicate-key" } : undefined;
+  const hasDuplicateKeys = collectChanges(txn.success) === undefined || collectChanges(txn.failure) === undefined;
+  return hasDuplicateKeys ? { code: "duplicate-key" } : undefined;
 }
 
 function validateOperations(txn: TxnRequest, operationsMax: number): RequestError | undefined {
-  const operations = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
-  if (operations > operationsMax) return { code: "too-many-operations" };
+  const operationCount = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
+  if (operationCount > operationsMax) return { code: "too-many-operations" };
   if (txn.compare.some((compare) => compare.key.length === 0)) return { code: "key-not-provided" };
   for (const branch of [txn.success, txn.failure]) {
     for (const op of branch) {
-      const error = validateOperation(op, operationsMax - operations);
+      const error = validateOperation(op, operationsMax - operationCount);
       if (error !== undefined) return error;
     }
   }
   return undefined;
 }
 
-function validateOperation(op: RequestOp, nestedMax: number): RequestError | undefined {
+function validateOperation(op: RequestOp, nestedOperationsMax: number): RequestError | undefined {
   switch (op.kind) {
     case "range":
       return validateRange(op.request);
@@ -90,7 +87,7 @@ function validateOperation(op: RequestOp, nestedMax: number): RequestError | und
     case "delete-range":
       return validateDeleteRange(op.request);
     case "txn":
-      return validateOperations(op.request, nestedMax);
+      return validateOperations(op.request, nestedOperationsMax);
     case "none":
       return { code: "empty-operation" };
     default:
@@ -98,7 +95,7 @@ function validateOperation(op: RequestOp, nestedMax: number): RequestError | und
   }
 }
 
-interface Changes {
+interface ChangedKeys {
   readonly puts: Set<string>;
   readonly deletes: KeyIntervals;
 }
@@ -111,21 +108,18 @@ interface Changes {
  * against later nested transactions and the list's own puts, but not against the puts of earlier nested
  * transactions.
  */
-function collectChanges(ops: readonly RequestOp[]): Changes | undefined {
+function collectChanges(ops: readonly RequestOp[]): ChangedKeys | undefined {
   const puts = new Set<string>();
   const deletes = new KeyIntervals();
   for (const op of ops) if (op.kind === "delete-range") addDelete(deletes, op.request);
-  for (const op of ops) if (op.kind === "txn" && !addNested(puts, deletes, op.request)) return undefined;
+  for (const op of ops) if (op.kind === "txn" && !addNestedTxn(puts, deletes, op.request)) return undefined;
   for (const op of ops)
     if (op.kind === "put" && !addPut(puts, deletes, binaryString(op.request.key))) return undefined;
   return { puts, deletes };
 }
 
-/**
- * False if a branch conflicts with itself or with the keys collected so far. The two branches may change the
- * same keys, since only one runs.
- */
-function addNested(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
+/** Adds the keys that a nested transaction can put and delete. Returns false if one of its branches conflicts with itself or with the keys collected so far. The two branches may change the same keys, since only one of them runs. */
+function addNestedTxn(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
   const success = collectChanges(txn.success);
   const failure = success === undefined ? undefined : collectChanges(txn.failure);
   if (success === undefined || failure === undefined) return false;
@@ -142,10 +136,7 @@ function addPut(puts: Set<string>, deletes: KeyIntervals, key: string): boolean 
   return true;
 }
 
-/**
- * As in etcd, the end is taken literally here. One zero byte, which later means "no upper end", makes an
- * empty interval. So such a delete may be combined with a put in its range; they run in order.
- */
+/** Adds the keys of a delete for the duplicate-key check. As in etcd, the check takes the range end literally: a single zero byte, which elsewhere means "no upper end", gives an empty interval here. So a transaction may combine such a delete with a put in its range, and the two run in order. */
 function addDelete(deletes: KeyIntervals, { key, rangeEnd }: DeleteRangeRequest): void {
   if (rangeEnd === undefined || rangeEnd.length === 0) deletes.addPoint(binaryString(key));
   else deletes.add(binaryString(key), binaryString(rangeEnd));

@@ -10,9 +10,7 @@ export type MvccColumn = "latest" | "history" | "event";
  * says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`.
  */
 export interface ReadView<Column extends string = MvccColumn> {
-  /**
-   * True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy.
-   */
+  /** True if the bytes that `getMany` returns for the `event` and `history` columns stay valid after later calls, so that large values need not be copied. */
   readonly hasLastingValues?: boolean | undefined;
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
   /** One result per key, in order; `undefined` for missing keys. */
@@ -38,7 +36,7 @@ export interface ReadView<Column extends string = MvccColumn> {
    * Is called after each page of a paginated list, so that the next page needn't count the remaining keys
    * again.
    */
-  recordPage?(keys: ListPage): void;
+  recordPage?(page: ListPage): void;
   readonly values?: CachedValues | undefined;
 }
 
@@ -47,11 +45,7 @@ export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
 
 /** A cache of large values, which saves their lookups in `event`. */
 export interface CachedValues {
-  /**
-   * Returns the cached value, whose bytes stay valid, or `undefined` on a cache miss.
-   *
-   * @returns Bytes that stay valid; `undefined` if the value must be looked up.
-   */
+  /** Returns the cached value, whose bytes stay valid, or `undefined` on a cache miss. */
   find(version: ReferringVersion): Uint8Array | undefined;
   /** Passes values that were read from the engine, one for each version. The cache may keep them. */
   admit(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
@@ -69,16 +63,11 @@ export interface ListPage {
   readonly next: Uint8Array;
 }
 
-/**
- * A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with
- * their keys as binary strings (*names*).
- */
+/** A request for the first rows from `from` (included) to `to` (excluded; `undefined` means no upper end). The keys are returned as binary strings, with one character per byte. */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /**
-   * The length of the prefix of `from` that all keys of the range have. The returned names omit this prefix.
-   */
+  /** The length of the prefix that all keys of the range share with `from`. The returned keys omit this prefix. */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
@@ -89,16 +78,16 @@ export interface NamedRows {
   readonly names: readonly string[];
   /** The value of each key, or no values with `keysOnly`. Their bytes stay valid. */
   readonly values: readonly Uint8Array[];
-  /** The range has no more rows. */
+  /** True if the range has no more rows after these. */
   readonly isLast: boolean;
 }
 
 export interface CountOptions {
   /** The past revision at which to count. `undefined` means the current keys, in `latest`. */
   readonly revision?: Revision | undefined;
-  /** Stops after about this many read keys. */
+  /** The count stops after it has read about this many keys. */
   readonly readMax: number;
-  /** If set, the result's `tail` locates this many keys at the end of the range. */
+  /** If set, the result's `tail` gives a sub-range at the end of the range that contains the last this many keys. */
   readonly lastKeys?: number;
 }
 
@@ -111,7 +100,7 @@ export interface ScanOptions {
    * range.
    */
   readonly expect?: number;
-  /** The most bytes to read ahead, for a reader that soon stops. */
+  /** The maximum number of bytes to read ahead. Set it if the scan will stop after a few rows. */
   readonly aheadBytesMax?: number;
   /**
    * If true, `seek` may also move backwards. Use it to read single rows of a whole column in any order: each
@@ -149,16 +138,13 @@ export interface KeyCount {
   readonly count: number;
   /** How many keys had to be read. */
   readonly read: number;
-  /**
-   * Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before
-   * that.
-   */
+  /** The key at which the uncounted rest of the range begins; `undefined` if all keys were counted. The key may equal the start of the range, if the count has so far only read keys that precede the range. */
   readonly next: Uint8Array | undefined;
-  /** The part of the range with its last keys, if `lastKeys` requested it and it is known. */
+  /** The sub-range that contains the range's last keys. Set if the option `lastKeys` requested it and the cached counts can locate it. */
   readonly tail?: RangeTail | undefined;
 }
 
-/** The part of a range that has its last keys. */
+/** A sub-range at the end of a key range, with the number of keys in it. */
 export interface RangeTail {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;

@@ -28,30 +28,28 @@ const INLINE_LOCATION: ValueLocation = { sub: 0, rowBytes: 0 };
  * written once per key, however often the key changes. Each superseded version gets one row of `history`.
  */
 export class BatchChanges {
-  readonly #latest = new SortedRows<LatestEntry>();
-  readonly #history = new SortedRows<SupersededRow>();
+  readonly #latestChanges = new SortedRows<LatestEntry>();
+  readonly #historyChanges = new SortedRows<SupersededRow>();
   /** Large values that this batch has put, by main and sub revision. */
   readonly #largeValues = new Map<Revision, Uint8Array[]>();
   /** The first main revision that changed something. */
-  #firstMain: Revision | undefined;
-  /** The bytes by which the store grows through the rows that bulk deletions have already written. */
-  #bulkDeleteGrowth = 0;
-  /**
-   * The layout for values that are put from now on. Updates and deletes neither read nor move large values.
-   */
+  #firstChangedRevision: Revision | undefined;
+  /** The net number of bytes that bulk deletions have added to the store. Their rows are already in the engine's write batch. */
+  #bulkDeleteGrowthBytes = 0;
+  /** The size limits that decide whether values that are put from now on are stored inline. Existing large values stay where they are: updates and deletes neither read nor move them. */
   layout = VALUE_LAYOUT;
 
-  /** @param cost The batch's cost, to which each read or changed row is added. */
+  /** @param cost The counters of the apply batch's work. Each row that is read or changed is added to them. */
   constructor(readonly cost: BatchCost) {}
 
   /** The rows of `latest` that have changed, without those that `deleteDirectly` has written. */
   get latestRows(): readonly ChangedLatestRow[] {
-    return this.#latest.all;
+    return this.#latestChanges.all;
   }
 
   /** True if `revision` is at or after the first revision that this batch created. */
   affectsRevision(revision: Revision): boolean {
-    return this.#firstMain !== undefined && revision >= this.#firstMain;
+    return this.#firstChangedRevision !== undefined && revision >= this.#firstChangedRevision;
   }
 
   /**
@@ -61,17 +59,17 @@ export class BatchChanges {
    * @returns The value that the batch keeps: a copy, unless it is large.
    */
   put(entry: LatestEntry, kv: KeyValue, sub: number): Uint8Array {
-    const { createRevision: create, modRevision: main, version, lease, value } = kv;
+    const { createRevision, modRevision: main, version, lease, value } = kv;
     this.#supersede(entry, main);
     const inlineBytesMax = version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax;
     if (value.length <= inlineBytesMax) {
-      const row = encodeLatest(create, main, version, lease, value, BATCH_ARENA);
-      this.#set(entry, row);
+      const row = encodeLatest(createRevision, main, version, lease, value, BATCH_ARENA);
+      this.#setRow(entry, row);
       return valueOfLatest(row);
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
-    this.#set(
+    this.#setRow(
       entry,
       encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes, sub }, BATCH_ARENA),
       value,
@@ -82,7 +80,7 @@ export class BatchChanges {
 
   delete(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main);
-    this.#set(entry, undefined);
+    this.#setRow(entry, undefined);
   }
 
   /**
@@ -91,23 +89,23 @@ export class BatchChanges {
    */
   deleteDirectly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
     batch.del("latest", key);
-    this.#bulkDeleteGrowth +=
+    this.#bulkDeleteGrowthBytes +=
       new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
     this.addCost(row);
-    this.#firstMain ??= main;
+    this.#firstChangedRevision ??= main;
   }
 
-  /** Gives the entry of a key that `deleteDirectly` has deleted the state that `delete` would have left. */
+  /** Fills in the in-memory entry of a key that `deleteDirectly` has deleted without one. The entry ends up in the same state as after `delete`. */
   materializeDeletion(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main, true);
-    this.#set(entry, undefined);
+    this.#setRow(entry, undefined);
     entry.isWritten = true;
   }
 
-  /** Ends the current version of the key, if there is one. `#set` must follow. */
+  /** Marks the key's current version, if there is one, as superseded at revision `main`, and adds its `history` row. The caller must call `#setRow` next. */
   #supersede(entry: LatestEntry, main: Revision, isWritten = false): void {
     const { row } = entry;
-    this.#firstMain ??= main;
+    this.#firstChangedRevision ??= main;
     entry.historyBytes = 0;
     entry.droppedSub = undefined;
     entry.supersededValue = undefined;
@@ -124,16 +122,16 @@ export class BatchChanges {
     if (this.layout.linksValues && !hasSeparateValue(row))
       entry.supersededValue = hasValueReference(row) ? readValueReference(row) : INLINE_LOCATION;
     entry.historyBytes = historyRowBytes(entry.key, valueBytesOfLatest(row));
-    this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
+    this.#historyChanges.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
-  #set(entry: LatestEntry, row: Uint8Array | undefined, largeValue?: Uint8Array): void {
+  #setRow(entry: LatestEntry, row: Uint8Array | undefined, largeValue?: Uint8Array): void {
     this.addCost(entry.row);
     entry.row = row;
     entry.largeValue = largeValue;
     if (entry.changed) return;
     entry.changed = true;
-    this.#latest.add(entry);
+    this.#latestChanges.add(entry);
   }
 
   /**
@@ -142,17 +140,17 @@ export class BatchChanges {
    * @returns By how many bytes the store grows; may be negative.
    */
   flush(batch: WriteBatch): number {
-    let growth = this.#bulkDeleteGrowth;
-    for (const entry of this.#latest.all) {
-      if (!entry.isWritten) growth -= entry.storedBytes;
+    let growthBytes = this.#bulkDeleteGrowthBytes;
+    for (const entry of this.#latestChanges.all) {
+      if (!entry.isWritten) growthBytes -= entry.storedBytes;
       if (entry.row !== undefined) {
         batch.put("latest", entry.key, entry.row);
-        growth += entry.key.length + entry.row.length;
+        growthBytes += entry.key.length + entry.row.length;
       } else if (entry.stored && !entry.isWritten) batch.del("latest", entry.key);
     }
-    for (const superseded of this.#history.all)
-      if (!superseded.isWritten) growth += superseded.writeTo(batch);
-    return growth;
+    for (const supersededRow of this.#historyChanges.all)
+      if (!supersededRow.isWritten) growthBytes += supersededRow.writeTo(batch);
+    return growthBytes;
   }
 
   /** Adds a row that was read or replaced to the cost of the batch. */
@@ -166,14 +164,14 @@ export class BatchChanges {
    * row.
    */
   rowWithValue(column: "history" | "event", key: Uint8Array): Uint8Array | undefined {
-    return column === "event" && this.#largeValues.size > 0 ? this.#valueRow(key) : undefined;
+    return column === "event" && this.#largeValues.size > 0 ? this.#makePlaceholderEventRow(key) : undefined;
   }
 
   /**
    * Makes a stand-in for the event row of a large value that this batch has put. Only the value at its end is
    * filled in.
    */
-  #valueRow(key: Uint8Array): Uint8Array | undefined {
+  #makePlaceholderEventRow(key: Uint8Array): Uint8Array | undefined {
     const value = this.#largeValues.get(mainOfEventRowKey(key))?.[subOfEventRowKey(key)];
     if (value === undefined) return undefined;
     const row = new Uint8Array(1 + value.length);
@@ -182,26 +180,26 @@ export class BatchChanges {
   }
 
   hasChangeIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
-    const link = this.#latest.from(from);
+    const link = this.#latestChanges.from(from);
     return link !== undefined && isBefore(link.key, to);
   }
 
   /** Returns the net number of keys that the changes add to a range. It may be negative. */
   keyCountDelta(from: Uint8Array, to: Uint8Array | undefined): number {
-    let growth = 0;
-    for (let link = this.#latest.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
-      growth += keyCountDelta(link.change);
+    let delta = 0;
+    for (let link = this.#latestChanges.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
+      delta += keyCountDelta(link.change);
       this.cost.rows += 1;
     }
-    return growth;
+    return delta;
   }
 
   changedRows(column: MvccColumn): SortedRows<ChangedRow> {
     switch (column) {
       case "latest":
-        return this.#latest;
+        return this.#latestChanges;
       case "history":
-        return this.#history;
+        return this.#historyChanges;
       case "event":
         invariant(false, "an apply batch does not scan events");
       default:

@@ -17,15 +17,15 @@ import { LOOKUPS_MAX, type BatchEntries } from "./batch-entries";
 import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
-/** A range delete scans this many rows first. Most ranges have fewer. */
-const FIRST_ROWS = 32;
+/** A range delete first scans up to this many rows and deletes them one by one. Most ranges have fewer rows. */
+const INITIAL_SCAN_ROWS = 32;
 
 const SCRATCH_USER_KEY = new ScratchMemory();
 
 /** The revision of a delete command, and its callbacks for the deleted keys. */
 export interface Deletion {
   readonly main: Revision;
-  /** Is called for each key that has an entry, and must delete it. */
+  /** Is called for each key that has an in-memory `LatestEntry`. The callback must delete the key. */
   readonly onEntry: (entry: LatestEntry) => void;
   /**
    * Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row
@@ -37,14 +37,14 @@ export interface Deletion {
 /** The options of bulk deletions, which write their rows straight into the engine's batch. */
 export interface BulkDeleteOptions {
   readonly batch: WriteBatch;
-  /** How many keys a batch deletes through entries before it deletes in bulk. */
+  /** How many keys an apply batch deletes one by one, with an in-memory entry for each, before it switches to bulk deletion. */
   readonly afterKeys: number;
 }
 
 export interface BatchDeletionsDependencies {
-  /** The store without the batch. */
+  /** The store without the changes of the current apply batch. */
   readonly base: ReadView;
-  /** The store with the batch. */
+  /** The store including the changes of the current apply batch. */
   readonly overlay: ReadView;
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
@@ -54,36 +54,36 @@ export interface BatchDeletionsDependencies {
 
 export class BatchDeletions {
   /** How many keys the batch has deleted through ranges and leases. */
-  #deletedKeys = 0;
+  #deletedKeyCount = 0;
 
   constructor(private readonly dependencies: BatchDeletionsDependencies) {}
 
   /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
-  deleteKeys(names: readonly string[], deletion: Deletion): void {
-    if (!this.#tryDeleteWithEntries(names, deletion))
-      for (let from = 0; from < names.length; from += LOOKUPS_MAX)
-        this.#deleteInBulk(names.slice(from, from + LOOKUPS_MAX), [], deletion);
+  deleteKeys(keyStrings: readonly string[], deletion: Deletion): void {
+    if (!this.#tryDeleteWithEntries(keyStrings, deletion))
+      for (let from = 0; from < keyStrings.length; from += LOOKUPS_MAX)
+        this.#deleteInBulk(keyStrings.slice(from, from + LOOKUPS_MAX), [], deletion);
     this.dependencies.entries.removed.finish(deletion.main);
   }
 
   /**
-   * Deletes the keys through an entry for each.
+   * Deletes the keys one by one, with an in-memory `LatestEntry` for each.
    *
-   * @returns False if there are too many. Nothing is deleted then.
+   * @returns False if there are too many keys for that. Nothing is deleted then.
    */
-  #tryDeleteWithEntries(names: readonly string[], deletion: Deletion): boolean {
-    if (names.length > this.#entryDeletionsLeft) return false;
-    this.#deletedKeys += names.length;
-    const keys = names.map((name) => keyFromBinaryString(name, BATCH_ARENA));
+  #tryDeleteWithEntries(keyStrings: readonly string[], deletion: Deletion): boolean {
+    if (keyStrings.length > this.#entryDeletionsLeft) return false;
+    this.#deletedKeyCount += keyStrings.length;
+    const keys = keyStrings.map((keyString) => keyFromBinaryString(keyString, BATCH_ARENA));
     this.dependencies.entries.forEachEntry(keys, deletion.onEntry);
     return true;
   }
 
-  /** How many more keys may be deleted through entries, before bulk deletion begins. */
+  /** How many more keys may be deleted one by one, with an in-memory entry for each, before bulk deletion begins. */
   get #entryDeletionsLeft(): number {
     const { bulkDelete } = this.dependencies;
     if (bulkDelete === undefined) return Number.POSITIVE_INFINITY;
-    return Math.max(bulkDelete.afterKeys - this.#deletedKeys, 0);
+    return Math.max(bulkDelete.afterKeys - this.#deletedKeyCount, 0);
   }
 
   /**
@@ -98,31 +98,31 @@ export class BatchDeletions {
     mustPause: () => boolean,
   ): Uint8Array | undefined {
     const { base, overlay, entries, changes } = this.dependencies;
-    let next = this.#deleteFirst(from, to, deletion);
-    while (next !== undefined && !mustPause()) {
-      const isChanged = entries.removed.overlaps(next, to) || changes.hasChangeIn(next, to);
-      const scan = { from: next, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
-      const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? overlay : base, "latest", scan);
-      if (!isChanged) changes.cost.rows += names.length;
+    let nextKey = this.#deleteFirstKeys(from, to, deletion);
+    while (nextKey !== undefined && !mustPause()) {
+      const hasChangesInRange = entries.removed.overlaps(nextKey, to) || changes.hasChangeIn(nextKey, to);
+      const scan = { from: nextKey, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
+      const { names, values, isLast } = readNamed<MvccColumn>(hasChangesInRange ? overlay : base, "latest", scan);
+      if (!hasChangesInRange) changes.cost.rows += names.length;
       if (!this.#tryDeleteWithEntries(names, deletion)) this.#deleteInBulk(names, values, deletion);
-      next = isLast ? undefined : successorOf(keyFromBinaryString(names.at(-1)!, SCRATCH_USER_KEY));
+      nextKey = isLast ? undefined : successorOf(keyFromBinaryString(names.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
-    return next;
+    return nextKey;
   }
 
   /**
-   * Deletes the first keys of a range through an entry for each.
+   * Deletes the first keys of a range one by one, with an in-memory `LatestEntry` for each.
    *
    * @returns The key at which the rest of the range begins, if there is one.
    */
-  #deleteFirst(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): Uint8Array | undefined {
-    let rowsLeft = Math.min(this.#entryDeletionsLeft, FIRST_ROWS);
+  #deleteFirstKeys(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): Uint8Array | undefined {
+    let rowsLeft = Math.min(this.#entryDeletionsLeft, INITIAL_SCAN_ROWS);
     if (rowsLeft === 0) return from;
     using rows = this.dependencies.overlay.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next(), rowsLeft -= 1) {
       if (rowsLeft === 0) return row.key;
-      this.#deletedKeys += 1;
+      this.#deletedKeyCount += 1;
       deletion.onEntry(this.dependencies.entries.getOrCreateFromRow(row));
     }
     return undefined;
@@ -131,38 +131,38 @@ export class BatchDeletions {
   /**
    * Deletes one or more keys in bulk: the rows of keys without an entry go straight into the engine's batch.
    *
-   * @param scanned The rows of the keys if a scan has read them, and otherwise empty.
+   * @param scannedRows The rows of the keys if a scan has read them, and otherwise empty.
    */
-  #deleteInBulk(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
+  #deleteInBulk(keyStrings: readonly string[], scannedRows: readonly Uint8Array[], deletion: Deletion): void {
     const { base, entries } = this.dependencies;
-    const first = keyFromBinaryString(names[0]!, BATCH_ARENA);
-    const last = keyFromBinaryString(names.at(-1)!, BATCH_ARENA);
-    const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
-    const missing: Uint8Array[] = [];
+    const firstKey = keyFromBinaryString(keyStrings[0]!, BATCH_ARENA);
+    const lastKey = keyFromBinaryString(keyStrings.at(-1)!, BATCH_ARENA);
+    const mayBeBulkDeleted = entries.removed.overlaps(firstKey, successorOf(lastKey));
+    const keysToLookUp: Uint8Array[] = [];
     const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
-    for (let index = 0; index < names.length; index += 1) {
-      const name = names[index]!;
-      const entry = mayBeRemoved
-        ? entries.findTouched(name, keyFromBinaryString(name, BATCH_ARENA))
-        : entries.peek(name);
-      const row = entry ?? scanned[index];
-      if (row === undefined) missing.push(keyFromBinaryString(name, BATCH_ARENA));
+    for (let index = 0; index < keyStrings.length; index += 1) {
+      const keyString = keyStrings[index]!;
+      const entry = mayBeBulkDeleted
+        ? entries.findTouched(keyString, keyFromBinaryString(keyString, BATCH_ARENA))
+        : entries.peek(keyString);
+      const row = entry ?? scannedRows[index];
+      if (row === undefined) keysToLookUp.push(keyFromBinaryString(keyString, BATCH_ARENA));
       entriesOrRows.push(row);
     }
-    const rows = missing.length === 0 ? [] : base.getMany("latest", missing);
-    for (let index = 0, missingIndex = 0; index < names.length; index += 1) {
+    const rows = keysToLookUp.length === 0 ? [] : base.getMany("latest", keysToLookUp);
+    for (let index = 0, missingIndex = 0; index < keyStrings.length; index += 1) {
       const row = entriesOrRows[index] ?? rows[missingIndex++];
       if (row instanceof LatestEntry) deletion.onEntry(row);
-      else if (row !== undefined) this.#deleteStored(names[index]!, row, deletion);
+      else if (row !== undefined) this.#deleteStoredRow(keyStrings[index]!, row, deletion);
     }
-    this.#deletedKeys += names.length;
+    this.#deletedKeyCount += keyStrings.length;
   }
 
-  #deleteStored(name: string, row: Uint8Array, { main, onBulkDeleted }: Deletion): void {
+  #deleteStoredRow(keyString: string, row: Uint8Array, { main, onBulkDeleted }: Deletion): void {
     const { entries, changes, bulkDelete } = this.dependencies;
-    const key = keyFromBinaryString(name, SCRATCH_USER_KEY);
+    const key = keyFromBinaryString(keyString, SCRATCH_USER_KEY);
     changes.deleteDirectly(key, row, main, bulkDelete!.batch);
-    entries.removed.add(name, liveKeyValueBytes(key, row));
+    entries.removed.add(keyString, liveKeyValueBytes(key, row));
     onBulkDeleted(key, row);
   }
 }

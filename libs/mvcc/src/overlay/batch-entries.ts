@@ -8,43 +8,38 @@ import type { BatchChanges } from "./batch-changes";
 import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
-/** How many rows one engine call looks up. More would save little time and need more memory at once. */
+/** The maximum number of rows that one call to the storage engine looks up. A larger batch would save little time, and need more memory at once. */
 export const LOOKUPS_MAX = 1000;
 
 const NOTHING_PREFETCHED = new PrefetchedEntries<LatestEntry>([], []);
 
-/** The keys that one apply batch has read or changed. Each is loaded once, and with others if possible. */
+/** The in-memory entries of the keys that one apply batch has read or changed. Each key is loaded from the store only once, in a batched lookup if possible. */
 export class BatchEntries {
   readonly #entries = new Map<string, LatestEntry>();
   #prefetched = NOTHING_PREFETCHED;
-  #removed = new RemovedKeys();
+  #bulkDeletedKeys = new RemovedKeys();
 
   constructor(
     private readonly base: ReadView,
     private readonly changes: BatchChanges,
   ) {}
 
-  /** The keys that were deleted in bulk, and have no entry. */
+  /** The keys that the apply batch has deleted in bulk. These keys have no `LatestEntry` object. */
   get removed(): RemovedKeys {
-    return this.#removed;
+    return this.#bulkDeletedKeys;
   }
 
-  /**
-   * Returns the entry of a key, given as a binary string, if it has one. Keys in `removed` are not
-   * materialized.
-   */
-  peek(name: string): LatestEntry | undefined {
-    return this.#entries.get(name);
+  /** Returns the in-memory entry of a key, given as a binary string, if there is one. Unlike `findTouched`, this creates no entry for a key that was deleted in bulk. */
+  peek(keyString: string): LatestEntry | undefined {
+    return this.#entries.get(keyString);
   }
 
-  /**
-   * Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied.
-   */
+  /** Loads the keys that the next commands will look up. Pass them in about the order of the lookups. The key arrays are retained without a copy. */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#prefetched = new PrefetchedEntries(keys, this.#loadAll(keys));
   }
 
-  /** Calls `visit` for each of `keys`, in their order. The keys are kept, not copied. */
+  /** Calls `visit` with the in-memory entry of each key, in the order of `keys`. The key arrays are retained without a copy. */
   forEachEntry(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
     for (let from = 0; from < keys.length; from += LOOKUPS_MAX)
       for (const entry of this.load(keys.slice(from, from + LOOKUPS_MAX))) visit(entry);
@@ -57,24 +52,24 @@ export class BatchEntries {
     return entries;
   }
 
-  /** Loads missing rows with one call. */
+  /** Returns the in-memory entries of the keys. Rows that aren't loaded yet are read with one batched lookup. */
   load(keys: readonly Uint8Array[]): readonly LatestEntry[] {
-    const missing: LatestEntry[] = [];
+    const unloadedEntries: LatestEntry[] = [];
     const entries = keys.map((key) => {
-      const name = binaryString(key);
-      const existing = this.findTouched(name, key);
+      const keyString = binaryString(key);
+      const existing = this.findTouched(keyString, key);
       if (existing !== undefined) return existing;
       const entry = new LatestEntry(key, undefined);
-      missing.push(entry);
-      this.#entries.set(name, entry);
+      unloadedEntries.push(entry);
+      this.#entries.set(keyString, entry);
       return entry;
     });
-    if (missing.length === 0) return entries;
+    if (unloadedEntries.length === 0) return entries;
     const rows = this.base.getMany(
       "latest",
-      missing.map(({ key }) => key),
+      unloadedEntries.map(({ key }) => key),
     );
-    for (const [index, entry] of missing.entries()) entry.setStoredRow(this.#copyRow(rows[index]));
+    for (const [index, entry] of unloadedEntries.entries()) entry.setStoredRow(this.#copyRow(rows[index]));
     return entries;
   }
 
@@ -82,18 +77,15 @@ export class BatchEntries {
   getOrLoad(key: Uint8Array): LatestEntry {
     const prefetched = this.#prefetched.find(key);
     if (prefetched !== undefined) return prefetched;
-    const name = binaryString(key);
-    const existing = this.findTouched(name, key);
+    const keyString = binaryString(key);
+    const existing = this.findTouched(keyString, key);
     if (existing !== undefined) return existing;
     const entry = new LatestEntry(key, this.#copyRow(this.base.get("latest", key)));
-    this.#entries.set(name, entry);
+    this.#entries.set(keyString, entry);
     return entry;
   }
 
-  /**
-   * Takes over a key that an earlier step has written, so that its second change within the revision
-   * supersedes the same version.
-   */
+  /** Copies the entry of a key from an earlier write step of the same batch. If the key changes again within the same revision, the second change then supersedes the same version as the first change. */
   carryOver({ key, row, changedIn, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedIn = changedIn;
@@ -101,14 +93,12 @@ export class BatchEntries {
     this.#entries.set(binaryString(key), entry);
   }
 
-  /**
-   * Returns the entry of a key that the batch has touched. A key that was deleted in bulk gets its entry now.
-   */
-  findTouched(name: string, key: Uint8Array): LatestEntry | undefined {
-    const existing = this.#entries.get(name);
+  /** Returns the in-memory entry of a key that the apply batch has already read or changed. For a key that was deleted in bulk, the entry is created now. */
+  findTouched(keyString: string, key: Uint8Array): LatestEntry | undefined {
+    const existing = this.#entries.get(keyString);
     if (existing !== undefined) return existing;
-    const main = this.#removed.markMaterialized(key);
-    return main === undefined ? undefined : this.#materializeEntry(key, this.base.get("latest", key)!, main);
+    const deleteRevision = this.#bulkDeletedKeys.markMaterialized(key);
+    return deleteRevision === undefined ? undefined : this.#materializeEntry(key, this.base.get("latest", key)!, deleteRevision);
   }
 
   /** Creates the entry that a key would have if it had not been deleted in bulk. */
@@ -121,9 +111,9 @@ export class BatchEntries {
 
   /** Creates entries for all keys that were deleted in bulk, if the given range may contain any of them. */
   materializeBulkDeletions(from: Uint8Array, to: Uint8Array | undefined): void {
-    if (!this.#removed.overlaps(from, to)) return;
-    const { spans } = this.#removed;
-    this.#removed = new RemovedKeys();
+    if (!this.#bulkDeletedKeys.overlaps(from, to)) return;
+    const { spans } = this.#bulkDeletedKeys;
+    this.#bulkDeletedKeys = new RemovedKeys();
     for (const { names, main } of spans) {
       for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
         const keys = names
@@ -137,11 +127,11 @@ export class BatchEntries {
 
   /** The entry of a row that a scan has returned, which saves a second lookup. */
   getOrCreateFromRow({ key, value }: Row): LatestEntry {
-    const name = binaryString(key);
-    const existing = this.#entries.get(name);
+    const keyString = binaryString(key);
+    const existing = this.#entries.get(keyString);
     if (existing !== undefined) return existing;
     const entry = new LatestEntry(BATCH_ARENA.copy(key), value);
-    this.#entries.set(name, entry);
+    this.#entries.set(keyString, entry);
     return entry;
   }
 

@@ -2,7 +2,7 @@ import { hasValueReference, liveKeyValueBytes } from "../rows/latest-row";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision, ValueLocation } from "../model/types";
 
-/** A key that the batch has read or changed. Its row is never changed in place. */
+/** The in-memory state of a key that the current apply batch has read or changed. A change replaces `row`, and never modifies its bytes. */
 export class LatestEntry implements ChangedLatestRow {
   row: Uint8Array | undefined;
   largeValue: Uint8Array | undefined;
@@ -12,17 +12,14 @@ export class LatestEntry implements ChangedLatestRow {
   changed = false;
   /** The last main revision that changed the key; 0 if this batch hasn't changed it. */
   changedIn = 0 as Revision;
-  /** The key's mod revision before `changedIn`; 0 if the key didn't exist. */
+  /** The key's mod revision before the revision that last changed it; 0 if the key didn't exist then. */
   supersededRevision = 0 as Revision;
-  /** Size of the `history` row that the last change made; 0 if it made none. */
+  /** The size of the `history` row that the key's last change created; 0 if the change created no such row. */
   historyBytes = 0;
-  /**
-   * The sub revision of an earlier put of the same revision whose large value the last change has made
-   * unreferenced. See `ValueChange`.
-   */
+  /** Set if the key's last change replaced a large value that was put in the same main revision: the sub-revision of that put. Nothing refers to its value any more. See `ValueChange`. */
   droppedSub: number | undefined;
   supersededValue: ValueLocation | undefined;
-  /** The key's row before `changedIn`. */
+  /** The key's `latest` row from before the revision that last changed it. */
   supersededRow: Uint8Array | undefined;
   /** True if a bulk deletion has already put the deletion of the stored row into the engine's batch. */
   isWritten = false;

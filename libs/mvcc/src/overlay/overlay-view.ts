@@ -28,7 +28,7 @@ export class OverlayView implements ReadView {
 
   /**
    * @param bulkDelete Enables bulk deletions. By default nothing is written before `flush`.
-   * @param cost The batch's cost, to which each read or changed row is added.
+   * @param cost The counters of the apply batch's work. Each row that is read or changed is added to them.
    */
   constructor(
     private readonly base: ReadView,
@@ -42,7 +42,7 @@ export class OverlayView implements ReadView {
     this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, bulkDelete });
   }
 
-  /** The base view's cache of large values. It has no versions of this batch, so those are looked up. */
+  /** The underlying view's cache of large values. The cache has no values that this apply batch has put, so those miss and are read from the overlay. */
   get values(): ReadView["values"] {
     const { values } = this.base;
     return (
@@ -84,11 +84,11 @@ export class OverlayView implements ReadView {
   #getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column === "latest") return this.entries.load(keys).map(({ row }) => row);
     const rows = keys.map((key) => this.changes.rowWithValue(column, key));
-    const missing = keys.filter((_key, index) => rows[index] === undefined);
-    if (missing.length === 0) return rows;
-    const stored = this.base.getMany(column, missing);
+    const missingKeys = keys.filter((_key, index) => rows[index] === undefined);
+    if (missingKeys.length === 0) return rows;
+    const storedRows = this.base.getMany(column, missingKeys);
     let storedIndex = 0;
-    return rows.map((row) => row ?? stored[storedIndex++]);
+    return rows.map((row) => row ?? storedRows[storedIndex++]);
   }
 
   scan(
@@ -106,16 +106,16 @@ export class OverlayView implements ReadView {
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
     const { revision } = options;
-    // The store doesn't know the revisions of this batch.
+    // The underlying store can't count at a revision that this batch has created, because the batch isn't written yet.
     if (revision !== undefined && this.changes.affectsRevision(revision)) return undefined;
     this.entries.materializeBulkDeletions(from, to);
-    const stored = this.base.countKeys?.(from, to, options);
-    this.cost.rows += stored?.read ?? 0;
-    if (stored === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to)) return stored;
+    const storedCount = this.base.countKeys?.(from, to, options);
+    this.cost.rows += storedCount?.read ?? 0;
+    if (storedCount === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to)) return storedCount;
     return {
-      ...stored,
+      ...storedCount,
       tail: undefined,
-      count: stored.count + this.changes.keyCountDelta(from, stored.next ?? to),
+      count: storedCount.count + this.changes.keyCountDelta(from, storedCount.next ?? to),
     };
   }
 }

@@ -18,14 +18,14 @@ export function lastKeys(
   currentRevision: Revision,
   budget: RangeBudget,
 ): RangeResponse | undefined {
-  const last = lastVersions(view, request, currentRevision, budget);
-  if (last === undefined) return undefined;
-  const { versions, count } = last;
+  const lastVersionsResult = lastVersions(view, request, currentRevision, budget);
+  if (lastVersionsResult === undefined) return undefined;
+  const { versions, count } = lastVersionsResult;
   const kvs = toResponseKeyValues(view, request, versions);
   return { revision: currentRevision, kvs, more: count > request.limit, count };
 }
 
-/** Like {@link lastKeys}, without reading large values. */
+/** Like {@link readLastKeys}, but doesn't read large values. */
 export function lastVersions(
   view: ReadView,
   request: RangeRequest,
@@ -33,15 +33,15 @@ export function lastVersions(
   budget: RangeBudget,
 ): { readonly versions: readonly StoredVersion[]; readonly count: number } | undefined {
   const { key, limit, sortOrder, sortTarget } = request;
-  const isPast = request.revision > 0 && request.revision < currentRevision;
-  if (sortOrder !== "descend" || sortTarget !== "key" || isPast || isFiltered(request)) return undefined;
+  const isPastRevision = request.revision > 0 && request.revision < currentRevision;
+  if (sortOrder !== "descend" || sortTarget !== "key" || isPastRevision || isFiltered(request)) return undefined;
   if (limit <= 0 || limit >= budget.rows) return undefined;
   const to = upperBound(request);
-  const counted = view.countKeys?.(key, to, { readMax: budget.rows, lastKeys: limit });
-  if (counted === undefined) return undefined;
-  budget.rows -= counted.read;
-  if (counted.next !== undefined) return undefined;
-  const { count, tail = { from: key, to, count } } = counted;
+  const keyCount = view.countKeys?.(key, to, { readMax: budget.rows, lastKeys: limit });
+  if (keyCount === undefined) return undefined;
+  budget.rows -= keyCount.read;
+  if (keyCount.next !== undefined) return undefined;
+  const { count, tail = { from: key, to, count } } = keyCount;
   const versions: StoredVersion[] = [];
   for (const row of lastRows(view, tail, limit)) {
     if (isSpent(budget)) return undefined;
@@ -53,7 +53,7 @@ export function lastVersions(
   return { versions, count };
 }
 
-/** Yields the last rows, descending. */
+/** Yields the last `limit` rows of a range, in descending key order. */
 function* lastRows(view: ReadView, { from, to, count }: RangeTail, limit: number): Generator<Row> {
   if (count === 0) return;
   // A few keys may lie among many tombstones. RocksDB skips those many times faster in a forward scan, and

@@ -15,13 +15,13 @@ import type { ReadView, KeyCount } from "../model/view";
  */
 export function openVersions(
   view: ReadView,
-  keys: KeyRange,
+  keyRange: KeyRange,
   revision: Revision,
   currentRevision: Revision,
   readsValues: boolean,
   budget?: RangeBudget,
 ): Omit<Versions, "countRemaining"> {
-  const versions = openStoredVersions(view, keys, revision, currentRevision, Infinity, budget);
+  const versions = openStoredVersions(view, keyRange, revision, currentRevision, Infinity, budget);
   return readsValues ? new VersionsWithValues(view, versions) : versions;
 }
 
@@ -32,23 +32,23 @@ export function openVersions(
  */
 export function openStoredVersions(
   view: ReadView,
-  keys: KeyRange,
+  keyRange: KeyRange,
   revision: Revision,
   currentRevision: Revision,
   expectedCount: number = Number.POSITIVE_INFINITY,
   budget?: RangeBudget,
 ): Versions {
-  if (isSingleKey(keys))
-    return new OneVersion(
-      keys.key,
-      revision < currentRevision ? versionAt(view, keys.key, revision) : currentVersion(view, keys.key),
+  if (isSingleKey(keyRange))
+    return new SingleKeyVersions(
+      keyRange.key,
+      revision < currentRevision ? versionAt(view, keyRange.key, revision) : currentVersion(view, keyRange.key),
     );
-  if (isEmptyRange(keys)) return new OneVersion(keys.key, undefined);
-  if (revision < currentRevision) return new PastVersions(view, keys, revision, budget);
-  return new CurrentVersions(view, keys, Number.isFinite(expectedCount) ? expectedCount : undefined);
+  if (isEmptyRange(keyRange)) return new SingleKeyVersions(keyRange.key, undefined);
+  if (revision < currentRevision) return new PastVersions(view, keyRange, revision, budget);
+  return new CurrentVersions(view, keyRange, Number.isFinite(expectedCount) ? expectedCount : undefined);
 }
 
-class OneVersion implements Versions {
+class SingleKeyVersions implements Versions {
   #version: StoredVersion | undefined;
 
   constructor(

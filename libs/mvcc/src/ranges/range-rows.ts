@@ -3,10 +3,7 @@ import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
-/**
- * The most bytes that a key-value takes in a response, besides its key and value. It decides whether a
- * command runs, so it must not change.
- */
+/** An upper bound for the bytes that a key-value takes in a response, besides its key and value. The number must never change, because it affects whether a replicated command runs. */
 export const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {
@@ -31,7 +28,7 @@ export function versionBytes(version: StoredVersion): number {
   return sizeInResponse(version, false);
 }
 
-/** The most bytes of a key-value in a response. */
+/** Returns an upper bound for the size of a key-value in a response. */
 export function sizeInResponse(version: StoredVersion, keysOnly: boolean): number {
   return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_OVERHEAD_BYTES;
 }

@@ -11,38 +11,35 @@ import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
-/**
- * The lowest limit with which a range counts as the first page of a list. Ranges with a lower limit hardly
- * ever are, and there are many of them.
- */
+/** The minimum `limit` at which a range request is treated as the first page of a paginated list. Requests with a lower limit are frequent, and are rarely followed by a second page. */
 const PAGE_KEYS_MIN = 100;
 
 /**
  * Serves a range request. The caller must have checked its revision.
  *
  * @param currentRevision The newest revision in the view, which is also the revision of the response.
- * @param counting If false, `count` is 0 and keys after the limit aren't read, unless the request is for a
- *   count only. Pages use this, because each page would count the rest again.
+ * @param shouldCount If false, `count` is 0 and keys after the limit aren't read, unless the request is for a
+ *   count only. This saves counting the rest of the range again for each page.
  * @returns Keys and values that the caller may keep.
  */
 export function range(
   view: ReadView,
   request: RangeRequest,
   currentRevision: Revision,
-  counting = true,
+  shouldCount = true,
 ): RangeResponse {
-  if (limitsBeforeSorting(request) || isLookup(request)) {
-    return readRangeInKeyOrder(view, request, currentRevision, { counting, budget: undefined }).response;
+  if (limitsBeforeSorting(request) || isOrderIrrelevant(request)) {
+    return readRangeInKeyOrder(view, request, currentRevision, { counting: shouldCount, budget: undefined }).response;
   }
   const budget: RangeBudget = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-  const sorted = readSortedRange(view, request, currentRevision, budget, Number.POSITIVE_INFINITY);
-  invariant(sorted !== undefined && "response" in sorted, "a range without a budget is read whole");
-  return counting ? sorted.response : { ...sorted.response, count: 0 };
+  const sortedResult = readSortedRange(view, request, currentRevision, budget, Number.POSITIVE_INFINITY);
+  invariant(sortedResult !== undefined && "response" in sortedResult, "a range without a budget is read whole");
+  return shouldCount ? sortedResult.response : { ...sortedResult.response, count: 0 };
 }
 
 /** A part of a range. `next` is the start of the rest; `undefined` if this is the last part. */
 export interface RangeSlice {
-  /** `count`: the keys read for this part. `more`: the limit was reached and at least one more key exists. */
+  /** The response for this slice of the range. Its `count` is the number of keys read for this slice. Its `more` is true if the limit was reached and at least one more key exists. */
   readonly response: RangeResponse;
   readonly next: Uint8Array | undefined;
 }
@@ -66,7 +63,7 @@ export function rangeSlice(
   if (isSpent(budget)) {
     return { response: { revision: currentRevision, kvs: [], more: false, count: 0 }, next: request.key };
   }
-  if (limitsBeforeSorting(request) || isLookup(request)) {
+  if (limitsBeforeSorting(request) || isOrderIrrelevant(request)) {
     const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
     const isUnsortedPart =
       slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
@@ -77,7 +74,7 @@ export function rangeSlice(
 }
 
 /** True if the request is for one key or only for a count, so that the order doesn't matter. */
-function isLookup(request: RangeRequest): boolean {
+function isOrderIrrelevant(request: RangeRequest): boolean {
   return request.countOnly || isSingleKey(request) || isEmptyRange(request);
 }
 
@@ -88,12 +85,12 @@ function readSortedRange(
   budget: RangeBudget,
   bytesMax?: number,
 ): SortedRangeResult | undefined {
-  const last = lastKeys(view, request, currentRevision, budget);
-  if (last !== undefined) return { response: last };
+  const lastKeysResponse = lastKeys(view, request, currentRevision, budget);
+  if (lastKeysResponse !== undefined) return { response: lastKeysResponse };
   const revisions = { revision: currentRevision, compactRevision: -1 as Revision };
   const source = { view, revisions: () => revisions, ...(bytesMax === undefined ? {} : { bytesMax }) };
-  using sorted = new SortedRange(request, source);
-  return sorted.step(budget);
+  using sortedRange = new SortedRange(request, source);
+  return sortedRange.step(budget);
 }
 
 interface ReadOptions {
@@ -127,10 +124,10 @@ function readRangeInKeyOrder(
       const { count, next } = countRemaining(versions, options.budget);
       return { response: { revision: currentRevision, kvs: [], more: false, count }, next };
     }
-    const { matches, read, page, next } = collect(versions, request, options.budget);
+    const { matches, read, page, next } = collectVersions(versions, request, options.budget);
     const more = limit > 0 && matches.length > limit;
-    const isList = options.counting && limit > 0 && (more || next !== undefined);
-    if (isList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
+    const isPaginatedList = options.counting && limit > 0 && (more || next !== undefined);
+    if (isPaginatedList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
       view.recordPage?.({
         revision,
         isCurrent: revision === currentRevision,
@@ -154,44 +151,44 @@ function readRangeInKeyOrder(
 }
 
 interface CollectedVersions {
-  /** The versions that pass the filters. One beyond the limit shows that there are more. */
+  /** The versions that pass the request's filters. One extra version beyond the limit indicates that the range has more. */
   readonly matches: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
   /** Where the next page or part begins, and the number of keys before that. */
   readonly page: { readonly count: number; readonly next: Uint8Array } | undefined;
-  /** Where the rest begins, if the budget was used up. */
+  /** The key at which the rest of the range begins, if the read budget was used up. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Reads at least one row, and no large value. */
-function collect(
+/** Reads versions until the request's limit or the read budget is reached, and collects those that pass the filters. Reads at least one row, and no large values. */
+function collectVersions(
   versions: Versions,
   request: RangeRequest,
   budget: RangeBudget | undefined,
 ): CollectedVersions {
   const matches: StoredVersion[] = [];
-  const filtered = isFiltered(request);
+  const hasFilters = isFiltered(request);
   // Drop values early. Otherwise a keys-only request would keep all of them in memory until its response is
   // sent.
   const dropsValues = needsNoValues(request);
   const limit = request.limit > 0 ? request.limit : Infinity;
   let page: CollectedVersions["page"];
-  for (let read = 0; ;) {
-    if (matches.length > limit) return { matches, read, page, next: undefined };
-    const isBudgetSpent = budget !== undefined && read > 0 && isSpent(budget);
+  for (let readCount = 0; ;) {
+    if (matches.length > limit) return { matches, read: readCount, page, next: undefined };
+    const isBudgetSpent = budget !== undefined && readCount > 0 && isSpent(budget);
     const version = isBudgetSpent ? undefined : versions.next();
     if (version === undefined) {
       const next = isBudgetSpent || versions.isTruncated === true ? versions.nextKey : undefined;
-      return { matches, read, page: page ?? (next && { count: read, next }), next };
+      return { matches, read: readCount, page: page ?? (next && { count: readCount, next }), next };
     }
-    read += 1;
+    readCount += 1;
     if (budget !== undefined) budget.rows -= 1;
-    if (filtered && !matchesFilters(request, version)) continue;
-    const retained = dropsValues ? withoutValue(version) : version;
-    matches.push(filtered ? detachedCopy(retained) : retained);
-    if (matches.length === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
-    if (budget !== undefined) budget.bytes -= versionBytes(retained);
+    if (hasFilters && !matchesFilters(request, version)) continue;
+    const retainedVersion = dropsValues ? withoutValue(version) : version;
+    matches.push(hasFilters ? detachedCopy(retainedVersion) : retainedVersion);
+    if (matches.length === limit && !isSingleKey(request)) page = { count: readCount, next: versions.nextKey };
+    if (budget !== undefined) budget.bytes -= versionBytes(retainedVersion);
   }
 }
 
@@ -202,15 +199,15 @@ function sortAndLimit(
   matches: StoredVersion[],
 ): readonly StoredVersion[] {
   const versions = request.sortTarget === "value" ? withValues(view, matches) : matches;
-  const sort = sortComparator(request);
-  if (sort !== undefined) versions.sort(sort);
+  const comparator = sortComparator(request);
+  if (comparator !== undefined) versions.sort(comparator);
   if (request.limit > 0 && versions.length > request.limit) versions.length = request.limit;
   return versions;
 }
 
 function countRemaining(versions: Versions, budget: RangeBudget | undefined): KeyCount {
   if (budget === undefined) return versions.countRemaining();
-  const counted = versions.countRemaining(Math.max(1, budget.rows));
-  budget.rows -= counted.read;
-  return counted;
+  const keyCount = versions.countRemaining(Math.max(1, budget.rows));
+  budget.rows -= keyCount.read;
+  return keyCount;
 }

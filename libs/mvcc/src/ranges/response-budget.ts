@@ -6,29 +6,23 @@ import { limitsBeforeSorting } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/**
- * The fraction of the budget that each command gets at least, so that a small response isn't deferred because
- * earlier ones were large.
- */
+/** The minimum fraction of the response budget that each command gets. This keeps a small response from being deferred just because earlier responses were large. */
 const COMMAND_FRACTION_MIN = 1 / 256;
 /** The limit for all responses that their clients haven't fetched yet, as a multiple of `bytesMax`. */
 const UNSENT_BUDGET_FACTOR = 4;
-/**
- * The fraction of their size with which key-values count if they are read but not returned. They cost time,
- * but no memory.
- */
-const SCANNED_FRACTION = 1 / 16;
+/** Key-values that are scanned but not returned are charged to the budget with this fraction of their size. They cost time, but no memory. */
+const SCANNED_BYTES_WEIGHT = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
-const LAST_ROWS_MAX = 10_000;
+const LAST_KEYS_READ_ROWS_MAX = 10_000;
 
 /**
  * A budget for the bytes of key-values that a group of commands, such as an apply batch, reads into memory
  * for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later.
  */
 export class ResponseBudget {
-  /** The bytes of the key-values that were measured so far, also of those that did not fit. */
+  /** The total size of the key-values that commands have requested so far, including those that exceeded the budget. */
   requestedBytes = 0;
-  #leftBytes: number;
+  #remainingBytes: number;
 
   /**
    * @param unsentBytes The key-values that earlier responses still hold, because their clients haven't
@@ -38,11 +32,11 @@ export class ResponseBudget {
     readonly bytesMax: number,
     unsentBytes = 0,
   ) {
-    this.#leftBytes = Math.max(0, Math.min(bytesMax, UNSENT_BUDGET_FACTOR * bytesMax - unsentBytes));
+    this.#remainingBytes = Math.max(0, Math.min(bytesMax, UNSENT_BUDGET_FACTOR * bytesMax - unsentBytes));
   }
 
   beginCommand(): void {
-    this.#leftBytes = Math.max(this.#leftBytes, COMMAND_FRACTION_MIN * this.bytesMax);
+    this.#remainingBytes = Math.max(this.#remainingBytes, COMMAND_FRACTION_MIN * this.bytesMax);
   }
 
   /**
@@ -56,13 +50,13 @@ export class ResponseBudget {
       this.#measureLastKeys(view, request, currentRevision) ??
       this.#measureByScan(view, request, currentRevision);
     this.requestedBytes += bytes;
-    this.#leftBytes -= bytes;
-    return bytes === 0 || this.#leftBytes >= 0;
+    this.#remainingBytes -= bytes;
+    return bytes === 0 || this.#remainingBytes >= 0;
   }
 
   #measureLastKeys(view: ReadView, request: RangeRequest, currentRevision: Revision): number | undefined {
     if (isSingleKey(request)) return undefined;
-    const last = lastVersions(view, request, currentRevision, { bytes: Infinity, rows: LAST_ROWS_MAX });
+    const last = lastVersions(view, request, currentRevision, { bytes: Infinity, rows: LAST_KEYS_READ_ROWS_MAX });
     return last?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
   }
 
@@ -75,23 +69,23 @@ export class ResponseBudget {
     try {
       let scannedBytes = 0;
       let matchedBytes = 0;
-      let largest = 0;
-      let bytes = 0;
+      let largestMatchBytes = 0;
+      let chargedBytes = 0;
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
         const size = sizeInResponse(version, needsNoValues(request));
         scannedBytes += size;
         if (matchesFilters(request, version)) {
           matchedBytes += size;
-          largest = Math.max(largest, size);
+          largestMatchBytes = Math.max(largestMatchBytes, size);
           versionsLeft -= 1;
         }
-        // A sorted range may return any of its keys, so each counts like the largest.
+        // A sorted range may return any of its key-values, so assume that each returned key-value is as large as the largest match.
         const returnedBytes =
-          request.limit > 0 ? Math.min(matchedBytes, request.limit * largest) : matchedBytes;
-        bytes = Math.max(returnedBytes, Math.ceil(SCANNED_FRACTION * scannedBytes));
-        if (versionsLeft === 0 || bytes > this.#leftBytes) break;
+          request.limit > 0 ? Math.min(matchedBytes, request.limit * largestMatchBytes) : matchedBytes;
+        chargedBytes = Math.max(returnedBytes, Math.ceil(SCANNED_BYTES_WEIGHT * scannedBytes));
+        if (versionsLeft === 0 || chargedBytes > this.#remainingBytes) break;
       }
-      return bytes;
+      return chargedBytes;
     } finally {
       versions.close();
     }

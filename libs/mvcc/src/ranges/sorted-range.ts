@@ -8,9 +8,9 @@ import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } f
 import type { ReadView } from "../model/view";
 import { detachedCopy, withoutValue } from "../rows/stored-version";
 
-/** Limits the response to a range that is not in key order, because it must be in memory as a whole. */
+/** The maximum size of the response to a range request that isn't in key order. Such a response must be in memory as a whole to be sorted. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
-/** How often compactions may restart a read that runs in steps. After that, it is read in one step. */
+/** How many times a compaction may force a stepwise read to restart. After that many restarts, the range is read in a single step. */
 export const RESTARTS_MAX = 2;
 
 export type SortedRangeResult =
@@ -24,17 +24,13 @@ export interface SortedRangeSource {
   readonly bytesMax?: number;
 }
 
-/**
- * Reads a range that is not in key order, in steps, between which the store may change. All steps read at the
- * revision of the first one. It chooses the versions by their keys and revisions, and then reads only the
- * values that it returns.
- */
+/** Reads a range whose sort order isn't key order. The read runs in steps, and the store may change between them. All steps read at the revision of the first step. The class first selects the versions to return, and then reads only their values. */
 export class SortedRange implements Disposable {
-  #steps = this.#run();
+  #readGenerator = this.#readInSteps();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
   /** The revision that the steps read. */
   #readRevision = Number.POSITIVE_INFINITY;
-  #restarts = 0;
+  #restartCount = 0;
 
   constructor(
     private readonly request: RangeRequest,
@@ -51,19 +47,19 @@ export class SortedRange implements Disposable {
     if (this.request.revision > 0 && this.request.revision < compactRevision)
       return { error: { code: "compacted", requested: this.request.revision, compacted: compactRevision } };
     if (compactRevision > this.#readRevision) {
-      this.#steps = this.#run();
-      this.#restarts += 1;
+      this.#readGenerator = this.#readInSteps();
+      this.#restartCount += 1;
     }
-    this.#budget = this.#restarts > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
-    const { done, value } = this.#steps.next();
+    this.#budget = this.#restartCount > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
+    const { done, value } = this.#readGenerator.next();
     return done === true ? value : undefined;
   }
 
   [Symbol.dispose](): void {
-    this.#steps[Symbol.dispose]();
+    this.#readGenerator[Symbol.dispose]();
   }
 
-  *#run(): Generator<void, SortedRangeResult, void> {
+  *#readInSteps(): Generator<void, SortedRangeResult, void> {
     const { request } = this;
     const { view, revisions, bytesMax = SORTED_BYTES_MAX } = this.source;
     const { revision } = revisions();
@@ -72,7 +68,7 @@ export class SortedRange implements Disposable {
     const selection = new TopVersions(request);
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       while (isSpent(this.#budget)) yield;
-      key = this.#select(selection, key, readRevision, bytesMax);
+      key = this.#addToSelection(selection, key, readRevision, bytesMax);
       if (selection.exceeds(bytesMax)) return { error: { code: "range-too-large", bytesMax } };
     }
     const versions = selection.sorted();
@@ -93,16 +89,16 @@ export class SortedRange implements Disposable {
    *
    * @returns The key at which the rest of the range begins, if there is one.
    */
-  #select(
+  #addToSelection(
     selection: TopVersions,
     key: Uint8Array,
     revision: Revision,
     bytesMax: number,
   ): Uint8Array | undefined {
     const { view, revisions } = this.source;
-    const keys = { key, rangeEnd: this.request.rangeEnd };
+    const keyRange = { key, rangeEnd: this.request.rangeEnd };
     const readsValues = this.request.sortTarget === "value";
-    const versions = openVersions(view, keys, revision, revisions().revision, readsValues, this.#budget);
+    const versions = openVersions(view, keyRange, revision, revisions().revision, readsValues, this.#budget);
     let isFirst = true;
     try {
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
@@ -119,10 +115,7 @@ export class SortedRange implements Disposable {
   }
 }
 
-/**
- * A top-k selection: the first versions in the sort order of a request. It retains only about as many as the
- * limit allows.
- */
+/** A top-k selection of the first versions in a request's sort order. It keeps at most about twice as many versions as the request's limit. */
 class TopVersions {
   /** The number of all versions, including those that the filters exclude. */
   count = 0;
@@ -154,7 +147,7 @@ class TopVersions {
     if (!matchesFilters(request, version)) return;
     this.#matchCount += 1;
     if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
-    // A version that equals the cutoff is later in key order, so it is beyond the limit too.
+    // A version that ties with the cutoff (the last version within the limit) comes later in key order, so it is beyond the limit.
     if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
     const candidate = needsNoValues(request) ? withoutValue(version) : version;
     this.#candidates.push(detachedCopy(candidate));

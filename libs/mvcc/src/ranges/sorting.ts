@@ -19,7 +19,7 @@ export function sortComparator(request: RangeRequest): Comparator | undefined {
 function ascendingBy(request: RangeRequest): Comparator {
   switch (request.sortTarget) {
     case "key":
-    case "unknown": // validation refuses it, but all members must agree if it gets here
+    case "unknown": // validation refuses an unknown target, but if one gets here, all members must sort alike
       return (a, b) => compareBytes(a.key, b.key);
     case "version":
       return (a, b) => a.version - b.version;

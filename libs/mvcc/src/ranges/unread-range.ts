@@ -46,7 +46,7 @@ export type CurrentStore = () => { readonly view: ReadView; readonly revision: R
 export interface UnreadRangeLimits {
   /** The bytes of the key-values in one chunk. The last key-value may exceed them. Default 128 KiB. */
   readonly chunkBytes?: number;
-  /** Returns the memory for what one pass over a sorted range selects. It may change during the pass. */
+  /** Returns how much memory one pass over a sorted range may use for the key-values that it selects. The result may change during the pass. */
   readonly sortedBytes: () => number;
 }
 
@@ -58,8 +58,8 @@ type Chunks<Version, Result = void> = Generator<readonly Version[], Result, void
 
 const CHUNK_BYTES = 128 * 1024;
 /** The heap memory of a selected key-value, without its bytes. */
-const OBJECT_BYTES = 200;
-/** The rows that a count reads between two pauses. */
+const KEY_VALUE_OBJECT_BYTES = 200;
+/** How many rows a key count reads before it yields to its caller. */
 const COUNT_STEP_ROWS = 1000;
 
 /**
@@ -109,11 +109,11 @@ export class UnreadRangeReader {
 
   /** The versions that pass the filters, in the order of the response. */
   *#sortedVersions(range: UnreadRange): Chunks<StoredVersion> {
-    const sorting = sortComparator(range.request);
-    if (sorting === undefined) return yield* this.#matchingVersions(range);
-    const compare: Comparator = (a, b) => sorting(a, b) || compareBytes(a.key, b.key);
-    for (let after: KeyValue | undefined; ;) {
-      const { selected, isLastPass } = yield* this.#select(range, compare, after);
+    const requestComparator = sortComparator(range.request);
+    if (requestComparator === undefined) return yield* this.#matchingVersions(range);
+    const compare: Comparator = (a, b) => requestComparator(a, b) || compareBytes(a.key, b.key);
+    for (let lastOfPreviousPass: KeyValue | undefined; ;) {
+      const { selected, isLastPass } = yield* this.#selectNextInSortOrder(range, compare, lastOfPreviousPass);
       for (let index = 0; index < selected.length;)
         yield this.#readChunk(() => {
           const kv = selected[index++];
@@ -124,7 +124,7 @@ export class UnreadRangeReader {
           );
         }).chunk;
       if (isLastPass) return;
-      after = selected.at(-1);
+      lastOfPreviousPass = selected.at(-1);
     }
   }
 
@@ -132,7 +132,7 @@ export class UnreadRangeReader {
    * Reads the whole range once, and selects the first key-values that sort after `after`: as many as fit into
    * memory, and at least one.
    */
-  *#select(
+  *#selectNextInSortOrder(
     range: UnreadRange,
     compare: Comparator,
     after: KeyValue | undefined,
@@ -151,13 +151,13 @@ export class UnreadRangeReader {
         if (after !== undefined && compare(kv, after) <= 0) continue;
         if (firstDropped !== undefined && compare(kv, firstDropped) > 0) continue;
         selected.push(detachedCopy(kv));
-        bytes += OBJECT_BYTES + versionBytes(kv);
+        bytes += KEY_VALUE_OBJECT_BYTES + versionBytes(kv);
       }
       if (bytes > bytesMax() || selected.length > 2 * selectedMax) {
         selected.sort(compare);
         while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > selectedMax)) {
           firstDropped = selected.pop()!;
-          bytes -= OBJECT_BYTES + versionBytes(firstDropped);
+          bytes -= KEY_VALUE_OBJECT_BYTES + versionBytes(firstDropped);
         }
       }
       yield [];
@@ -170,17 +170,17 @@ export class UnreadRangeReader {
       yield chunk.filter((version) => matchesFilters(range.request, version));
   }
 
-  /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */
+  /** Yields all versions that the range sees, in key order: the versions at the request's revision, overlaid with the changes of the earlier operations in the same transaction. */
   *#visibleVersions({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
-    const existing: readonly StoredVersion[] =
+    const versionsPutByTxn: readonly StoredVersion[] =
       interim ??
       changed
         .filter((keys) => isSingleKey(keys) && rangeContains(request, keys.key))
         .flatMap(({ key }) => versionAt(this.store().view, key, (request.revision + 1) as Revision) ?? []);
-    const pendingPuts = existing.toSorted((a, b) => compareBytes(a.key, b.key));
-    for (const stored of this.#storedVersions(request)) {
+    const pendingPuts = versionsPutByTxn.toSorted((a, b) => compareBytes(a.key, b.key));
+    for (const storedChunk of this.#storedVersions(request)) {
       let chunk: StoredVersion[] = [];
-      for (const version of stored) {
+      for (const version of storedChunk) {
         // Each put gets a chunk of its own, because its value may be large.
         while (pendingPuts.length > 0 && compareBytes(pendingPuts[0]!.key, version.key) < 0) {
           yield [...chunk, pendingPuts.shift()!];
@@ -197,14 +197,14 @@ export class UnreadRangeReader {
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       const { view, revision } = this.store();
       const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
-      let read;
+      let chunkResult;
       try {
-        read = this.#readChunk(() => versions.next());
-        key = read.isLast || isSingleKey(request) ? undefined : versions.nextKey;
+        chunkResult = this.#readChunk(() => versions.next());
+        key = chunkResult.isLast || isSingleKey(request) ? undefined : versions.nextKey;
       } finally {
         versions.close();
       }
-      yield read.chunk;
+      yield chunkResult.chunk;
     }
   }
 
@@ -236,9 +236,9 @@ export class UnreadRangeReader {
       const { view, revision } = this.store();
       const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
       try {
-        const counted = versions.countRemaining(COUNT_STEP_ROWS);
-        count += counted.count;
-        key = counted.next;
+        const keyCount = versions.countRemaining(COUNT_STEP_ROWS);
+        count += keyCount.count;
+        key = keyCount.next;
       } finally {
         versions.close();
       }

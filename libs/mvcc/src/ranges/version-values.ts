@@ -11,9 +11,9 @@ const READ_AHEAD_BYTES = 256 * 1024;
 
 /** Adds large values to versions, and reads many of them with one lookup. */
 export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
-  #buffered: readonly KeyValue[] = [];
-  /** Index of the next version in `#buffered`. */
-  #index = 0;
+  #bufferedKeyValues: readonly KeyValue[] = [];
+  /** Index of the next version in `#bufferedKeyValues`. */
+  #bufferIndex = 0;
 
   constructor(
     private readonly view: ReadView,
@@ -21,19 +21,19 @@ export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
   ) {}
 
   next(): KeyValue | undefined {
-    if (this.#index === this.#buffered.length) {
+    if (this.#bufferIndex === this.#bufferedKeyValues.length) {
       const version = this.versions.next();
       if (version === undefined) return undefined;
-      this.#buffered = withValues(this.view, this.#readAhead(version));
-      this.#index = 0;
+      this.#bufferedKeyValues = withValues(this.view, this.#readAhead(version));
+      this.#bufferIndex = 0;
     }
-    return this.#buffered[this.#index++];
+    return this.#bufferedKeyValues[this.#bufferIndex++];
   }
 
   get nextKey(): Uint8Array {
-    return this.#index === this.#buffered.length
+    return this.#bufferIndex === this.#bufferedKeyValues.length
       ? this.versions.nextKey
-      : successorOf(this.#buffered[this.#index - 1]!.key);
+      : successorOf(this.#bufferedKeyValues[this.#bufferIndex - 1]!.key);
   }
 
   get isTruncated(): boolean {
@@ -44,10 +44,7 @@ export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
     this.versions.close();
   }
 
-  /**
-   * Collects `first` and the following versions whose large values one lookup will read. A version that has
-   * its value already ends the group.
-   */
+  /** Collects `first` and the following versions into a group whose large values will be read with one lookup. The group ends at the first version whose value is already loaded. */
   #readAhead(first: StoredVersion): readonly StoredVersion[] {
     const versions = [first];
     let bytes = 0;

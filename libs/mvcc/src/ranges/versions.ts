@@ -28,21 +28,16 @@ export interface Versions {
   countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /**
-   * True if `next` has ended early, because skipping keys without a visible version has used up the budget.
-   */
+  /** True if `next` has stopped before the end of the range, because the read budget was used up by skipping keys that have no visible version. */
   readonly isTruncated?: boolean;
   close(): void;
 }
 
-/**
- * How many rows are counted on the open iterator. For more, a new keys-only iterator is faster, but it takes
- * tens of microseconds to open.
- */
+/** The maximum number of rows that are counted with the already open iterator, which also reads values. For more rows, a new keys-only iterator is faster, although it takes tens of microseconds to open. */
 const COUNT_WITH_VALUES_MAX = 64;
-/** How many rows that a range has already read may be read again for its count. */
-const RECOUNTED_MAX = 384;
-/** Rows of one key that are skipped one by one. A seek, which follows then, costs about as much. */
+/** If a range request has read at most this many rows, its count starts again at the beginning of the range, where cached counts are likely to exist. */
+const RECOUNTED_ROWS_MAX = 384;
+/** How many `history` rows of one key are skipped one by one before the scan seeks past the rest. A seek costs about as much as this many steps. */
 const STEPS_BEFORE_SEEK = 8;
 
 /** The current version of a key. */
@@ -53,9 +48,9 @@ export function currentVersion(view: ReadView, key: Uint8Array): StoredVersion |
 
 /** Returns the version of a key that was visible at `revision`. */
 export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): StoredVersion | undefined {
-  const latest = view.get("latest", key);
-  if (latest !== undefined && modRevisionOfLatest(latest) <= revision)
-    return decodeLatestVersion(key, copyBytes(latest));
+  const latestRow = view.get("latest", key);
+  if (latestRow !== undefined && modRevisionOfLatest(latestRow) <= revision)
+    return decodeLatestVersion(key, copyBytes(latestRow));
   using rows = new VersionRows(view, historyKey(key, revision), historyAfterPrefix(historyPrefix(key)), {
     expect: 1,
   });
@@ -64,30 +59,30 @@ export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): 
   return decodeHistoryVersion(key, modRevisionOfHistoryKey(row.key), row.value);
 }
 
-/** The versions in `latest`, read in one scan. */
+/** The versions in `latestRow`, read in one scan. */
 export class CurrentVersions implements Versions {
   readonly #view: ReadView;
   readonly #start: Uint8Array;
   readonly #to: Uint8Array | undefined;
   readonly #options: ScanOptions;
-  /** The number of rows that were read, and the last of them. */
+  /** The number of rows that were read so far. */
   #rowsRead = 0;
-  #last: Row | undefined;
+  #lastRow: Row | undefined;
   #rows: RowIterator | undefined;
 
-  /** @param expect Maximum number of versions that the caller will read, if known. */
-  constructor(view: ReadView, range: KeyRange, expect?: number) {
+  /** @param expectedCount Maximum number of versions that the caller will read, if known. */
+  constructor(view: ReadView, range: KeyRange, expectedCount?: number) {
     this.#view = view;
     this.#start = range.key;
     this.#to = upperBound(range);
-    this.#options = expect === undefined ? {} : { expect };
+    this.#options = expectedCount === undefined ? {} : { expect: expectedCount };
   }
 
   next(): StoredVersion | undefined {
     this.#rows ??= this.#view.scan("latest", this.#start, this.#to, this.#options);
     const row = this.#rows.next();
     if (row === undefined) return undefined;
-    this.#consume(row);
+    this.#recordRowRead(row);
     return row.keyValue ?? decodeLatestVersion(row.key, row.value);
   }
 
@@ -96,46 +91,42 @@ export class CurrentVersions implements Versions {
     if (this.#rows !== undefined) {
       const withValuesMax = Math.min(readMax, COUNT_WITH_VALUES_MAX);
       for (; count < withValuesMax; count += 1) {
-        if (!this.#consume(this.#rows.next())) return { count, read: count, next: undefined };
+        if (!this.#recordRowRead(this.#rows.next())) return { count, read: count, next: undefined };
       }
       if (count === readMax) return { count, read: count, next: this.nextKey };
       this.close();
     }
     const options = { readMax: readMax - count };
-    const remainder = this.#countInView(options) ?? this.#countByScan(options.readMax);
+    const remainder = this.#countWithCachedCounts(options) ?? this.#countByScan(options.readMax);
     return { ...remainder, count: count + remainder.count, read: count + remainder.read };
   }
 
-  /**
-   * Counts with the view's cached counts. A count that begins at a new key must read the keys near it. The
-   * first keys of a range may be requested again and again while they change, as in a queue, but the start of
-   * the range stays the same. So the count begins at that start, and not at the last key that was read.
-   */
-  #countInView(options: CountOptions): KeyCount | undefined {
-    if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_MAX) {
-      const fromStart = this.#view.countKeys?.(this.#start, this.#to, options);
-      if (fromStart === undefined) return undefined;
-      if (isBefore(this.nextKey, fromStart.next))
-        return { ...fromStart, count: fromStart.count - this.#rowsRead };
+  /** Counts the remaining keys with the view's cached counts. A count from a new start key must read the keys near that key. In a queue, clients request the first keys again and again while those keys change, but the start of the range stays the same. So after a short read, this counts from the start of the range and subtracts the rows that were read. */
+  #countWithCachedCounts(options: CountOptions): KeyCount | undefined {
+    if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_ROWS_MAX) {
+      const countFromStart = this.#view.countKeys?.(this.#start, this.#to, options);
+      if (countFromStart === undefined) return undefined;
+      if (isBefore(this.nextKey, countFromStart.next))
+        return { ...countFromStart, count: countFromStart.count - this.#rowsRead };
     }
     return this.#view.countKeys?.(this.nextKey, this.#to, options);
   }
 
-  #countByScan(max: number): KeyCount {
+  #countByScan(readMax: number): KeyCount {
     this.#rows = this.#view.scan("latest", this.nextKey, this.#to, { keysOnly: true });
-    for (let count = 0; count < max; count += 1) {
-      if (!this.#consume(this.#rows.next())) return { count, read: count, next: undefined };
+    for (let count = 0; count < readMax; count += 1) {
+      if (!this.#recordRowRead(this.#rows.next())) return { count, read: count, next: undefined };
     }
-    return { count: max, read: max, next: this.nextKey };
+    return { count: readMax, read: readMax, next: this.nextKey };
   }
 
   get nextKey(): Uint8Array {
-    return this.#last === undefined ? this.#start : successorOf(this.#last.key);
+    return this.#lastRow === undefined ? this.#start : successorOf(this.#lastRow.key);
   }
 
-  #consume(row: Row | undefined): boolean {
+  #recordRowRead(row: Row | undefined): boolean {
     if (row === undefined) return false;
-    this.#last = row;
+    this.#lastRow = row;
     this.#rowsRead += 1;
     return true;
   }
@@ -147,30 +138,27 @@ export class CurrentVersions implements Versions {
 }
 
 /**
- * The versions visible at a past revision, merged from `latest` and `history`.
+ * The versions visible at a past revision, merged from `latestRow` and `history`.
  *
  * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns.
- * `latest` is opened first: a version that is superseded in between then shows in the later view of
+ * `latestRow` is opened first: a version that is superseded in between then shows in the later view of
  * `history`. So the applier needn't be locked.
  */
 export class PastVersions implements Versions {
   readonly #view: ReadView;
   readonly #revision: Revision;
   readonly #end: Uint8Array | undefined;
-  readonly #latest: RowIterator;
-  readonly #history: VersionRows;
+  readonly #latestRows: RowIterator;
+  readonly #historyRows: VersionRows;
   #latestRow: Row | undefined;
   #historyRow: VersionRow | undefined;
   /** The user key of `#historyRow`. */
-  #pastKey: Uint8Array | undefined;
-  readonly #first: Uint8Array;
-  #last: Pick<Row, "key"> | undefined;
+  #historyUserKey: Uint8Array | undefined;
+  readonly #startKey: Uint8Array;
+  #lastVisited: Pick<Row, "key"> | undefined;
   isTruncated = false;
 
-  /**
-   * @param budget Is charged for each skipped key that has no visible version. A prefix such as a queue may
-   *   have any number of them.
-   */
+  /** @param budget The read budget, which is charged for each skipped key that has no visible version. A prefix that is used as a queue may have any number of such deleted keys. */
   constructor(
     view: ReadView,
     range: KeyRange,
@@ -181,37 +169,37 @@ export class PastVersions implements Versions {
     this.#view = view;
     this.#revision = revision;
     this.#end = end;
-    this.#first = range.key;
-    this.#latest = view.scan("latest", range.key, end);
-    this.#history = new VersionRows(
+    this.#startKey = range.key;
+    this.#latestRows = view.scan("latest", range.key, end);
+    this.#historyRows = new VersionRows(
       view,
       historyPrefix(range.key),
       end === undefined ? undefined : historyPrefix(end),
     );
-    this.#latestRow = this.#latest.next();
-    this.#historyRow = this.#history.next();
-    this.#pastKey = userKeyOf(this.#historyRow);
+    this.#latestRow = this.#latestRows.next();
+    this.#historyRow = this.#historyRows.next();
+    this.#historyUserKey = userKeyOf(this.#historyRow);
   }
 
   next(): StoredVersion | undefined {
     while (!this.isTruncated) {
-      const latest = this.#latestRow;
-      const pastKey = this.#pastKey;
-      if (latest === undefined && pastKey === undefined) return undefined;
-      let order: number;
-      if (latest === undefined) order = 1;
-      else if (pastKey === undefined) order = -1;
-      else order = compareBytes(latest.key, pastKey);
-      const current = order <= 0 ? this.#takeLatest(latest!) : undefined;
-      const old = order >= 0 ? this.#skipHistoryOfKey(current === undefined) : undefined;
+      const latestRow = this.#latestRow;
+      const historyUserKey = this.#historyUserKey;
+      if (latestRow === undefined && historyUserKey === undefined) return undefined;
+      let comparison: number;
+      if (latestRow === undefined) comparison = 1;
+      else if (historyUserKey === undefined) comparison = -1;
+      else comparison = compareBytes(latestRow.key, historyUserKey);
+      const visibleLatestVersion = comparison <= 0 ? this.#takeLatest(latestRow!) : undefined;
+      const visibleHistoryRow = comparison >= 0 ? this.#skipHistoryOfKey(visibleLatestVersion === undefined) : undefined;
       const version =
-        current ?? (old && decodeHistoryVersion(pastKey!, modRevisionOfHistoryKey(old.key), old.value));
+        visibleLatestVersion ?? (visibleHistoryRow && decodeHistoryVersion(historyUserKey!, modRevisionOfHistoryKey(visibleHistoryRow.key), visibleHistoryRow.value));
       if (version !== undefined) {
-        this.#last = version;
+        this.#lastVisited = version;
         return version;
       }
       if (this.budget === undefined) continue;
-      this.#last = order <= 0 ? latest : { key: pastKey! };
+      this.#lastVisited = comparison <= 0 ? latestRow : { key: historyUserKey! };
       this.budget.rows -= 1;
       this.isTruncated = this.budget.rows <= 0;
     }
@@ -219,8 +207,8 @@ export class PastVersions implements Versions {
   }
 
   countRemaining(readMax = Number.POSITIVE_INFINITY): KeyCount {
-    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { revision: this.#revision, readMax });
-    if (counted !== undefined) return counted;
+    const keyCount = this.#view.countKeys?.(this.nextKey, this.#end, { revision: this.#revision, readMax });
+    if (keyCount !== undefined) return keyCount;
     for (let count = 0; count < readMax; count += 1) {
       if (this.next() === undefined)
         return { count, read: count, next: this.isTruncated ? this.nextKey : undefined };
@@ -229,22 +217,22 @@ export class PastVersions implements Versions {
   }
 
   get nextKey(): Uint8Array {
-    return this.#last === undefined ? this.#first : successorOf(this.#last.key);
+    return this.#lastVisited === undefined ? this.#startKey : successorOf(this.#lastVisited.key);
   }
 
   close(): void {
-    this.#latest[Symbol.dispose]();
-    this.#history[Symbol.dispose]();
+    this.#latestRows[Symbol.dispose]();
+    this.#historyRows[Symbol.dispose]();
   }
 
   /**
-   * Advances past a row of `latest`.
+   * Advances past a row of `latestRow`.
    *
-   * @returns Its version, if that was visible at the revision.
+   * @returns The row's version, if it was visible at the revision that is being read.
    */
   #takeLatest(row: Row): StoredVersion | undefined {
-    this.#latestRow = this.#latest.next();
-    // A separate value is only in `history`.
+    this.#latestRow = this.#latestRows.next();
+    // In state format 2, a large value is stored only in `history`, so its version is taken from there.
     const version =
       row.keyValue ?? (hasSeparateValue(row.value) ? undefined : decodeLatestVersion(row.key, row.value));
     return version !== undefined && version.modRevision <= this.#revision ? version : undefined;
@@ -258,25 +246,21 @@ export class PastVersions implements Versions {
     const prefix = prefixOfHistoryKey(this.#historyRow!.key);
     let visibleRow: VersionRow | undefined;
     if (needsVersion) {
-      // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had
-      // already been superseded.
-      const candidate = this.#advance(
+      // A key's rows are sorted newest first. So this finds the newest version at or before the revision. That version was visible unless it had already been superseded by then.
+      const candidate = this.#advanceToHistoryRow(
         prefix,
         (row) => modRevisionOfHistoryKey(row.key) <= this.#revision,
         () => historyKeyOfPrefix(prefix, this.#revision),
       );
       if (candidate !== undefined && candidate.superseding > this.#revision) visibleRow = candidate;
     }
-    this.#advance(prefix, matchNothing, () => historyAfterPrefix(prefix));
-    this.#pastKey = userKeyOf(this.#historyRow);
+    this.#advanceToHistoryRow(prefix, matchNothing, () => historyAfterPrefix(prefix));
+    this.#historyUserKey = userKeyOf(this.#historyRow);
     return visibleRow;
   }
 
-  /**
-   * Advances to the first row of the key, from the current one on, for which `isMatch` is true. Returns
-   * `undefined` if there is none.
-   */
-  #advance(
+  /** Advances through the `history` rows of one key, starting at the current row, until `isMatch` is true. Returns that row, or `undefined` if no row of the key matches. */
+  #advanceToHistoryRow(
     prefix: Uint8Array,
     isMatch: (row: Row) => boolean,
     seekTarget: () => Uint8Array,
@@ -285,8 +269,8 @@ export class PastVersions implements Versions {
       const row = this.#historyRow;
       if (row === undefined || !hasPrefix(row.key, prefix)) return undefined;
       if (isMatch(row)) return row;
-      if (steps === STEPS_BEFORE_SEEK) this.#history.seek(seekTarget());
-      this.#historyRow = this.#history.next();
+      if (steps === STEPS_BEFORE_SEEK) this.#historyRows.seek(seekTarget());
+      this.#historyRow = this.#historyRows.next();
     }
   }
 }

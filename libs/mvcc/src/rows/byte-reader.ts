@@ -34,7 +34,7 @@ export class ByteReader {
     }
   }
 
-  /** A view into the row, not a copy. */
+  /** Reads the next `length` bytes. The result is a view into the row, not a copy. */
   raw(length: number): Uint8Array {
     const end = this.#offset + length;
     invariant(end <= this.#bytes.length, "a stored row is complete", { end, length: this.#bytes.length });

@@ -45,18 +45,18 @@ export class ByteWriter {
     return this.#bytes.subarray(from, to);
   }
 
-  /** Keeps the memory unless it has grown beyond `keepBytesMax`. */
+  /** Empties the writer. The buffer is reused unless it has grown beyond `keepBytesMax`. */
   reset(keepBytesMax: number): void {
     this.#length = 0;
     if (this.#bytes.length > keepBytesMax) this.#bytes = new Uint8Array(4096);
   }
 
   #reserve(additionalBytes: number): void {
-    const needed = this.#length + additionalBytes;
-    if (needed <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
-    grown.set(this.#bytes.subarray(0, this.#length));
-    this.#bytes = grown;
+    const requiredBytes = this.#length + additionalBytes;
+    if (requiredBytes <= this.#bytes.length) return;
+    const largerBuffer = new Uint8Array(Math.max(requiredBytes, this.#bytes.length * 2));
+    largerBuffer.set(this.#bytes.subarray(0, this.#length));
+    this.#bytes = largerBuffer;
   }
 }
 

@@ -23,28 +23,22 @@ import { NO_LEASE, type Event, type KeyValue, type Revision, type ValueLocation 
  *           [size of the row of history that it made]          if it made one
  *           a put also: [main - create revision] if older, version, [lease, 8 bytes] if any, value length, value
  *
- * Numbers are varints. Main revisions are not stored: an event with the flag FLAG_FIRST is one revision after the event before it. So the
+ * Numbers are varints. Main revisions are not stored: an event with the flag FLAG_FIRST_OF_REVISION is one revision after the event before it. So the
  * bytes of an event don't depend on its row, and the effect hash can cover them.
  */
 const PLAIN_FORMAT = 2;
-/**
- * The format of a row with one event, to whose value a version refers. Compaction deletes such a row together
- * with the version.
- */
-const VALUE_FORMAT = 3;
-/**
- * Like `VALUE_FORMAT`, with the location of the superseded value. The location isn't part of the event,
- * because it may differ between members.
- */
-const LINKED_FORMAT = 4;
-const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, VALUE_FORMAT, LINKED_FORMAT];
+/** The format of an event row with a single put, whose large value a row of `latest` or `history` refers to. Compaction deletes such an event row together with the referring row. */
+const LARGE_VALUE_FORMAT = 3;
+/** Like `LARGE_VALUE_FORMAT`, but the row's header also has the location of the value that the put superseded. The location isn't part of the encoded event, because it may differ between members. */
+const LINKED_LARGE_VALUE_FORMAT = 4;
+const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, LARGE_VALUE_FORMAT, LINKED_LARGE_VALUE_FORMAT];
 const LINKED_HEADER_BYTES = 9;
 export const EVENT_ROW_HEADER_BYTES_MAX = LINKED_HEADER_BYTES;
 
 const FLAG_DELETE = 1;
-const FLAG_FIRST = 2;
-const FLAG_SUPERSEDES = 4;
-const FLAG_CREATES = 8;
+const FLAG_FIRST_OF_REVISION = 2;
+const FLAG_SUPERSEDES_VERSION = 4;
+const FLAG_CREATES_KEY = 8;
 const FLAG_HAS_LEASE = 16;
 const FLAG_HAS_HISTORY_BYTES = 32;
 
@@ -53,14 +47,14 @@ const leaseScratch = new Uint8Array(8);
 export function encodeEvent(writer: ByteWriter, event: Event): void {
   const { kv, main } = event;
   if (event.kind === "delete") return encodeDelete(writer, kv.key, event);
-  const created = kv.createRevision === main;
-  encodeStart(
+  const createsKey = kv.createRevision === main;
+  encodeCommonFields(
     writer,
-    (created ? FLAG_CREATES : 0) | (kv.lease === NO_LEASE ? 0 : FLAG_HAS_LEASE),
+    (createsKey ? FLAG_CREATES_KEY : 0) | (kv.lease === NO_LEASE ? 0 : FLAG_HAS_LEASE),
     kv.key,
     event,
   );
-  if (!created) writer.varint(main - kv.createRevision);
+  if (!createsKey) writer.varint(main - kv.createRevision);
   writer.varint(kv.version);
   if (kv.lease !== NO_LEASE) {
     writeLease(leaseScratch, 0, kv.lease);
@@ -71,15 +65,12 @@ export function encodeEvent(writer: ByteWriter, event: Event): void {
 }
 
 export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventMetadata): void {
-  encodeStart(writer, FLAG_DELETE, key, event);
+  encodeCommonFields(writer, FLAG_DELETE, key, event);
 }
 
 type EventMetadata = Omit<Event, "kind" | "kv">;
 
-/**
- * Returns the size, key included, of the row that a put with a large value gets for itself. The value is the
- * end of that row.
- */
+/** Returns the size (key and value) of the event row for a put with a large value. Such a put gets a row of its own, which ends with the value's bytes. */
 export function valueRowBytes(
   kv: KeyValue,
   { main, sub, supersededRevision, historyBytes }: EventMetadata,
@@ -100,11 +91,11 @@ export function valueRowBytes(
 }
 
 /** Writes the part that puts and deletes have in common. */
-function encodeStart(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventMetadata): void {
+function encodeCommonFields(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventMetadata): void {
   const { main, sub, supersededRevision, historyBytes } = event;
   let flags = kindFlags;
-  if (sub === 0) flags |= FLAG_FIRST;
-  if (supersededRevision !== 0) flags |= FLAG_SUPERSEDES;
+  if (sub === 0) flags |= FLAG_FIRST_OF_REVISION;
+  if (supersededRevision !== 0) flags |= FLAG_SUPERSEDES_VERSION;
   if (historyBytes !== 0) flags |= FLAG_HAS_HISTORY_BYTES;
   writer.byte(flags);
   writer.varint(key.length);
@@ -150,22 +141,22 @@ export function writeEventRowHeader(
   supersededValue: ValueLocation | undefined,
 ): void {
   if (supersededValue === undefined) {
-    row[0] = holdsValue ? VALUE_FORMAT : PLAIN_FORMAT;
+    row[0] = holdsValue ? LARGE_VALUE_FORMAT : PLAIN_FORMAT;
     return;
   }
-  row[0] = LINKED_FORMAT;
+  row[0] = LINKED_LARGE_VALUE_FORMAT;
   writeUint32(row, 1, supersededValue.sub);
   writeUint32(row, 5, supersededValue.rowBytes);
 }
 
-/** Makes a row from encoded events, with a copy of them. No version refers to it. */
-export function eventRow(events: Uint8Array): Uint8Array {
-  return concatBytes([Uint8Array.of(PLAIN_FORMAT), events]);
+/** Builds a plain event row from a copy of the encoded events. A plain row holds no large value that other rows refer to. */
+export function eventRow(encodedEvents: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(PLAIN_FORMAT), encodedEvents]);
 }
 
-/** True if a version refers to the value of the only event. */
+/** Returns true if this event row has a single put, whose large value a row of `latest` or `history` refers to. */
 export function holdsValue(row: Uint8Array): boolean {
-  return row[0] === VALUE_FORMAT || row[0] === LINKED_FORMAT;
+  return row[0] === LARGE_VALUE_FORMAT || row[0] === LINKED_LARGE_VALUE_FORMAT;
 }
 
 /**
@@ -173,20 +164,20 @@ export function holdsValue(row: Uint8Array): boolean {
  * record it.
  */
 export function readSupersededValueLocation(row: Uint8Array): ValueLocation | undefined {
-  return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
+  return row[0] === LINKED_LARGE_VALUE_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }
 
 /** All events of a row, in order. Keys and values are views into the row. */
 export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
   const events: Event[] = [];
   if (!READABLE_FORMATS.includes(row[0])) throw new EventFormatError(row[0]);
-  const reader = new ByteReader(row, row[0] === LINKED_FORMAT ? LINKED_HEADER_BYTES : 1);
+  const reader = new ByteReader(row, row[0] === LINKED_LARGE_VALUE_FORMAT ? LINKED_HEADER_BYTES : 1);
   let main = mainOfEventRowKey(key) as number;
   let sub = subOfEventRowKey(key);
   while (!reader.atEnd) {
     const flags = reader.byte();
     if (events.length > 0) {
-      if ((flags & FLAG_FIRST) === 0) sub += 1;
+      if ((flags & FLAG_FIRST_OF_REVISION) === 0) sub += 1;
       else {
         main += 1;
         sub = 0;
@@ -199,11 +190,11 @@ export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
 
 function decodeEvent(reader: ByteReader, flags: number, main: Revision, sub: number): Event {
   const key = reader.raw(reader.varint());
-  const supersededRevision = ((flags & FLAG_SUPERSEDES) === 0 ? 0 : main - reader.varint()) as Revision;
+  const supersededRevision = ((flags & FLAG_SUPERSEDES_VERSION) === 0 ? 0 : main - reader.varint()) as Revision;
   const historyBytes = (flags & FLAG_HAS_HISTORY_BYTES) === 0 ? 0 : reader.varint();
   if ((flags & FLAG_DELETE) !== 0)
     return { kind: "delete", main, sub, kv: tombstone(key, main), supersededRevision, historyBytes };
-  const createRevision = ((flags & FLAG_CREATES) === 0 ? main - reader.varint() : main) as Revision;
+  const createRevision = ((flags & FLAG_CREATES_KEY) === 0 ? main - reader.varint() : main) as Revision;
   const version = reader.varint();
   const lease = (flags & FLAG_HAS_LEASE) === 0 ? NO_LEASE : readLease(reader.raw(8), 0);
   const value = reader.raw(reader.varint());
@@ -223,12 +214,12 @@ export function tombstone(key: Uint8Array, main: Revision): Event["kv"] {
   };
 }
 
-/** A newer version wrote the row, or it is corrupt. This member must not use the store any more. */
+/** An event row has an unknown format: a newer Quorate version wrote it, or it is corrupt. This member must not use the store any more. */
 export class EventFormatError extends Error {
   override readonly name = "EventFormatError";
   readonly code = "event-format";
 
   constructor(readonly format: number | undefined) {
-    super(`Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_FORMAT}`);
+    super(`Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_LARGE_VALUE_FORMAT}`);
   }
 }

@@ -17,7 +17,7 @@ import type { KeyValue, Revision } from "../model/types";
  *    key    escaped user key, 00 01, 2^53-1 minus the mod revision (8 bytes, big endian)
  *    value  create revision, version, lease, superseding revision (8 bytes each), then the value
  *
- * If the value is in `event`, the row refers to it like the version's row of `latest` did.
+ * If the value is in `event`, the row refers to it like the version's row of `latestRow` did.
  *
  * For separate values and end rows, see `migrations/separate-values.ts`.
  *
@@ -26,44 +26,42 @@ import type { KeyValue, Revision } from "../model/types";
  *
  * The revision is inverted, so the newest version of a key comes first. One seek finds the version at any revision.
  */
-const ESCAPE = 0xff;
+const ESCAPE_BYTE = 0xff;
 const TERMINATOR = 0x01;
 const REVISION_BYTES = 8;
 const TERMINATOR_BYTES = 2;
 
 const VERSION_OFFSET = 8;
 const LEASE_OFFSET = 16;
-const SUPERSEDING_OFFSET = 24;
-/** The same size as the header of a `latest` row, so that `toHistoryRow` can copy the whole row. */
+const SUPERSEDING_REVISION_OFFSET = 24;
+/** The same size as the header of a `latestRow` row, so that `toHistoryRow` can copy the whole row. */
 const HISTORY_HEADER_BYTES = LATEST_HEADER_BYTES;
 
-/** The common prefix of all rows of `key`. It sorts before them and after the rows of all smaller keys. */
+/** Returns the common prefix of all `history` row keys of the user key `key`. The prefix sorts before these rows, and after the rows of all smaller user keys. */
 export function historyPrefix(key: Uint8Array): Uint8Array {
-  return escapeInto(key, 0, UNPOOLED_ALLOCATOR);
+  return allocateEscapedKey(key, 0, UNPOOLED_ALLOCATOR);
 }
 
-/**
- * The key of the version with mod revision `mod`. A seek to it finds the newest version at or before `mod`.
- */
-export function historyKey(key: Uint8Array, mod: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
-  const row = escapeInto(key, REVISION_BYTES, memory);
-  writeUint64(row, row.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - mod);
-  return row;
+/** Returns the `history` row key of the version with this mod revision. A seek to the result finds the newest version at or before that revision. */
+export function historyKey(key: Uint8Array, modRevision: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
+  const rowKey = allocateEscapedKey(key, REVISION_BYTES, memory);
+  writeUint64(rowKey, rowKey.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - modRevision);
+  return rowKey;
 }
 
 /** Like `historyKey`, for a prefix that is already known. */
-export function historyKeyOfPrefix(prefix: Uint8Array, mod: Revision): Uint8Array {
-  const row = new Uint8Array(prefix.length + REVISION_BYTES);
-  row.set(prefix);
-  writeUint64(row, prefix.length, Number.MAX_SAFE_INTEGER - mod);
-  return row;
+export function historyKeyOfPrefix(prefix: Uint8Array, modRevision: Revision): Uint8Array {
+  const rowKey = new Uint8Array(prefix.length + REVISION_BYTES);
+  rowKey.set(prefix);
+  writeUint64(rowKey, prefix.length, Number.MAX_SAFE_INTEGER - modRevision);
+  return rowKey;
 }
 
 /** A key after every row with this prefix and before the rows of all larger keys. */
 export function historyAfterPrefix(prefix: Uint8Array): Uint8Array {
-  const after = copyBytes(prefix);
-  after[after.length - 1] = TERMINATOR + 1;
-  return after;
+  const keyAfterPrefix = copyBytes(prefix);
+  keyAfterPrefix[keyAfterPrefix.length - 1] = TERMINATOR + 1;
+  return keyAfterPrefix;
 }
 
 export function prefixOfHistoryKey(rowKey: Uint8Array): Uint8Array {
@@ -74,46 +72,40 @@ export function modRevisionOfHistoryKey(rowKey: Uint8Array): Revision {
   return (Number.MAX_SAFE_INTEGER - readUint64(rowKey, rowKey.length - REVISION_BYTES)) as Revision;
 }
 
-/** The user key in a prefix. It is a view unless the key was escaped. */
+/** Extracts the user key from the prefix of a `history` row key. The result is a view into the prefix, unless the key has zero bytes that had to be unescaped. */
 export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
-  const escaped = prefix.subarray(0, prefix.length - TERMINATOR_BYTES);
-  if (escaped.indexOf(0) === -1) return escaped;
-  const key = new Uint8Array(escaped.length);
+  const escapedKey = prefix.subarray(0, prefix.length - TERMINATOR_BYTES);
+  if (escapedKey.indexOf(0) === -1) return escapedKey;
+  const key = new Uint8Array(escapedKey.length);
   let length = 0;
-  for (let offset = 0; offset < escaped.length; offset += 1) {
-    const byte = escaped[offset]!;
+  for (let offset = 0; offset < escapedKey.length; offset += 1) {
+    const byte = escapedKey[offset]!;
     key[length++] = byte;
     if (byte === 0) offset += 1;
   }
   return key.subarray(0, length);
 }
 
-/** Makes the `history` row of a version from its `latest` row. */
-export function toHistoryRow(latest: Uint8Array, superseding: Revision, memory: Allocator): Uint8Array {
-  invariant(latest.length >= LATEST_HEADER_BYTES, "a latest row has a header", { length: latest.length });
-  const row = memory.allocate(latest.length);
+/** Makes the `history` row of a version from its `latestRow` row. */
+export function toHistoryRow(latestRow: Uint8Array, supersedingRevision: Revision, memory: Allocator): Uint8Array {
+  invariant(latestRow.length >= LATEST_HEADER_BYTES, "a latest row has a header", { length: latestRow.length });
+  const row = memory.allocate(latestRow.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
-  row.set(latest);
-  for (let offset = 0; offset < SUPERSEDING_OFFSET - VERSION_OFFSET; offset += 1)
-    row[VERSION_OFFSET + offset] = latest[LATEST_VERSION_OFFSET + offset]!;
-  writeUint64(row, SUPERSEDING_OFFSET, superseding);
+  row.set(latestRow);
+  for (let offset = 0; offset < SUPERSEDING_REVISION_OFFSET - VERSION_OFFSET; offset += 1)
+    row[VERSION_OFFSET + offset] = latestRow[LATEST_VERSION_OFFSET + offset]!;
+  writeUint64(row, SUPERSEDING_REVISION_OFFSET, supersedingRevision);
   return row;
 }
 
-/**
- * The size of a superseded version's row, key and value. It is part of the effect hash, so it must not depend
- * on where the value is stored.
- */
+/** Returns the size (key and value) that a superseded version's `history` row has with its value inline. The size goes into the hash by which members compare their applied changes, so it must not depend on where the value is really stored. */
 export function historyRowBytes(key: Uint8Array, valueBytes: number): number {
   return escapedLength(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
 }
 
-/**
- * Returns the revision that superseded the version in a row of `history`. It is 0 if the value is separate.
- * The end row then has the revision, and without an end row the version isn't superseded.
- */
+/** Returns the revision that superseded the version in a row of `history`. The result is 0 for a large value of state format 2. That format stores the revision in an extra "end row", which is absent while the version is current. */
 export function readSupersedingRevision(row: Uint8Array): Revision {
-  return readUint64(row, SUPERSEDING_OFFSET) as Revision;
+  return readUint64(row, SUPERSEDING_REVISION_OFFSET) as Revision;
 }
 
 /** Returns the inline value of a row of `history`, as a view and not a copy. */
@@ -138,21 +130,21 @@ export function versionFieldsOfHistory(
 }
 
 /** The escaped key with its terminator, followed by `extraBytes` empty bytes. */
-function escapeInto(key: Uint8Array, extraBytes: number, memory: Allocator): Uint8Array {
+function allocateEscapedKey(key: Uint8Array, extraBytes: number, memory: Allocator): Uint8Array {
   const escapedBytes = escapedLength(key);
-  const row = memory.allocate(escapedBytes + TERMINATOR_BYTES + extraBytes);
-  row[escapedBytes] = 0;
-  row[escapedBytes + 1] = TERMINATOR;
+  const rowKey = memory.allocate(escapedBytes + TERMINATOR_BYTES + extraBytes);
+  rowKey[escapedBytes] = 0;
+  rowKey[escapedBytes + 1] = TERMINATOR;
   if (escapedBytes === key.length) {
-    row.set(key);
-    return row;
+    rowKey.set(key);
+    return rowKey;
   }
   let length = 0;
   for (const byte of key) {
-    row[length++] = byte;
-    if (byte === 0) row[length++] = ESCAPE;
+    rowKey[length++] = byte;
+    if (byte === 0) rowKey[length++] = ESCAPE_BYTE;
   }
-  return row;
+  return rowKey;
 }
 
 function escapedLength(key: Uint8Array): number {

@@ -43,16 +43,16 @@ export interface EventReference {
 type VersionFields = Omit<KeyValue, "key" | "value">;
 
 export function encodeLatest(
-  create: Revision,
-  mod: Revision,
+  createRevision: Revision,
+  modRevision: Revision,
   version: number,
   lease: LeaseId,
   value: Uint8Array,
   memory: Allocator,
 ): Uint8Array {
   const row = memory.allocate(LATEST_HEADER_BYTES + value.length);
-  writeUint64(row, 0, create);
-  writeUint64(row, MOD_REVISION_OFFSET, mod);
+  writeUint64(row, 0, createRevision);
+  writeUint64(row, MOD_REVISION_OFFSET, modRevision);
   writeUint64(row, LATEST_VERSION_OFFSET, version);
   writeLease(row, LEASE_OFFSET, lease);
   row.set(value, LATEST_HEADER_BYTES);
@@ -66,7 +66,7 @@ export function encodeLatestWithReference(
   memory: Allocator,
 ): Uint8Array {
   invariant(rowBytes < TWO_TO_32, "the size of a value fits into four bytes", { rowBytes });
-  const row = encodeLatest(createRevision, modRevision, version, lease, NO_REFERENCE, memory);
+  const row = encodeLatest(createRevision, modRevision, version, lease, ZEROED_REFERENCE, memory);
   row[LATEST_VERSION_OFFSET] = VALUE_IN_EVENT_FLAG;
   writeUint32(row, LATEST_HEADER_BYTES, valueBytes);
   writeUint32(row, EVENT_ROW_SIZE_OFFSET, rowBytes);
@@ -74,17 +74,14 @@ export function encodeLatestWithReference(
   return row;
 }
 
-const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
+const ZEROED_REFERENCE = new Uint8Array(REFERENCE_BYTES);
 
 /** True if this row of `latest` has a reference to a value in `event`. */
 export function hasValueReference(row: Uint8Array): boolean {
   return row[LATEST_VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
-/**
- * Decodes the reference in a row of `latest` or `history` whose value is in `event`. It has the same offset
- * in both.
- */
+/** Decodes the reference to a large value in the `event` column from a row of `latest` or `history`. The reference has the same offset in both kinds of row. */
 export function readValueReference(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
@@ -93,12 +90,12 @@ export function readValueReference(row: Uint8Array): EventReference {
   };
 }
 
-/** The sub revision of the event that has the value. The row must refer to one. */
+/** Returns the sub-revision of the event that holds the row's large value. The row must have a reference to such a value. */
 export function subRevisionOfLatest(row: Uint8Array): number {
   return readUint32(row, SUB_REVISION_OFFSET);
 }
 
-/** Length of the value, also if it is large. */
+/** Returns the length of the value of a `latest` row, whether the value is inline or stored elsewhere. */
 export function valueBytesOfLatest(row: Uint8Array): number {
   if (hasValueReference(row)) return readUint32(row, LATEST_HEADER_BYTES);
   return hasSeparateValue(row) ? separateValueBytes(row) : row.length - LATEST_HEADER_BYTES;
@@ -131,9 +128,9 @@ export function versionOfLatest(row: Uint8Array, start = 0): number {
  * the value is stored.
  */
 export function readVersion(row: Uint8Array, offset: number): number {
-  const upper = readUint32(row, offset) & 0xff_ffff;
-  const lower = readUint32(row, offset + 4);
-  return upper === 0 ? lower : upper * TWO_TO_32 + lower;
+  const upperBits = readUint32(row, offset) & 0xff_ffff;
+  const lowerBits = readUint32(row, offset + 4);
+  return upperBits === 0 ? lowerBits : upperBits * TWO_TO_32 + lowerBits;
 }
 
 /** True if the key has a lease. This is cheaper than `leaseOfLatest`, which creates a bigint. */

@@ -1,10 +1,7 @@
 import { binaryString, EMPTY_BYTES, type Allocator } from "@quorate/base";
 import type { NamedRows, NamedScan, ReadView } from "../model/view";
 
-/*
- * The name of a key is its binary string. Long scans use names, because the engine makes a string in a tenth of the time that it needs
- * for an array of bytes.
- */
+/** Long scans return keys as binary strings (called "names" here), because the storage engine creates a string in a tenth of the time that it needs for a byte array. */
 
 /** The most bytes of keys and values that one call reads. */
 const READ_BYTES_MAX = 512 * 1024;
@@ -35,10 +32,10 @@ export function readNamed<Column extends string>(
 }
 
 /** Converts a binary string to the bytes of a key, with `prefix` in front. */
-export function keyFromBinaryString(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
+export function keyFromBinaryString(keyString: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
   const start = prefix.length;
-  const key = memory.allocate(start + name.length);
+  const key = memory.allocate(start + keyString.length);
   if (start > 0) key.set(prefix);
-  for (let index = 0; index < name.length; index += 1) key[start + index] = name.charCodeAt(index);
+  for (let index = 0; index < keyString.length; index += 1) key[start + index] = keyString.charCodeAt(index);
   return key;
 }

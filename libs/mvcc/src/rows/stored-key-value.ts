@@ -8,10 +8,10 @@ const MOD_REVISION_TAG = 0x18;
 const VERSION_TAG = 0x20;
 const VALUE_TAG = 0x2a;
 const LEASE_TAG = 0x30;
-/** Maximum bytes of all tags, lengths and numbers. */
+/** The maximum total size of the protobuf tags, lengths and numbers in one encoded key-value. */
 const OVERHEAD_BYTES_MAX = 64;
 
-/** Writes a key-value as etcd stores it: fields in order, without zero or empty ones. */
+/** Writes a key-value as the protobuf message that etcd stores: fields in order, and zero or empty fields omitted. */
 export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
   writeBeforeValue(writer, kv);
   writer.raw(kv.value);
@@ -43,7 +43,7 @@ export function writeTombstone(writer: ByteWriter, key: Uint8Array): void {
   writeBytes(writer, KEY_TAG, key);
 }
 
-/** A change as etcd stores it, in new memory. */
+/** Encodes a put or delete as etcd stores it, into a newly allocated buffer. */
 export function encodeEtcdChange({ kind, kv }: Pick<Event, "kind" | "kv">): Uint8Array {
   const writer = new ByteWriter(kv.key.length + kv.value.length + OVERHEAD_BYTES_MAX);
   if (kind === "delete") writeTombstone(writer, kv.key);

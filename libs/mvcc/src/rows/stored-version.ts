@@ -17,8 +17,8 @@ import { UnreadValue } from "../model/unread-value";
 import type { ReadView, ReferringVersion } from "../model/view";
 import { hasSeparateValue } from "../migrations/separate-values";
 
-/** One lookup reads values up to about this size. The engine holds all their blocks until it returns. */
-const LOOKUP_BYTES = 512 * 1024;
+/** One batched lookup reads large values up to about this total size. The size is limited because the storage engine keeps the blocks of all these values in memory until the lookup returns. */
+const LOOKUP_BYTES_MAX = 512 * 1024;
 
 class ValueInEvent extends UnreadValue {
   constructor(
@@ -51,16 +51,10 @@ class ValueInHistory extends UnreadValue {
   }
 }
 
-/**
- * The arena for row keys. A small array of its own would be on the JavaScript heap, and the engine would
- * first have to move it out.
- */
+/** The arena that allocates row keys. V8 would put a small standalone array on the JavaScript heap, and the native storage engine would first have to move it off that heap. */
 const ROW_KEY_ARENA = new ByteArena();
 
-/**
- * Decodes the version in a row of `latest`. The result has views into `key` and `row`, so copy a row of the
- * engine first.
- */
+/** Decodes the version in a row of `latest`. The result has views into `key` and `row`, so the caller must first copy a row whose memory the storage engine will reuse. */
 export function decodeLatestVersion(key: Uint8Array, row: Uint8Array): StoredVersion {
   const modRevision = modRevisionOfLatest(row);
   return {
@@ -107,24 +101,24 @@ export function withValue(view: ReadView, version: StoredVersion): KeyValue {
 /** {@link withValue} for many versions with few lookups. All values are in memory at once. */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
   const results = versions.slice();
-  let missing: number[] = [];
-  let missingBytes = 0;
+  let uncachedIndexes: number[] = [];
+  let uncachedBytes = 0;
   for (let index = 0; index < results.length; index += 1) {
     const version = results[index]!;
-    if (!isReferringVersion(version)) continue;
-    const cached = version.value.column === "event" ? view.values?.find(version) : undefined;
-    if (cached !== undefined) {
-      results[index] = toKeyValue(version, cached);
+    if (!hasUnreadValue(version)) continue;
+    const cachedValue = version.value.column === "event" ? view.values?.find(version) : undefined;
+    if (cachedValue !== undefined) {
+      results[index] = toKeyValue(version, cachedValue);
       continue;
     }
-    missing.push(index);
-    missingBytes += version.value.length;
-    if (missingBytes < LOOKUP_BYTES) continue;
-    loadValues(view, results, missing);
-    missing = [];
-    missingBytes = 0;
+    uncachedIndexes.push(index);
+    uncachedBytes += version.value.length;
+    if (uncachedBytes < LOOKUP_BYTES_MAX) continue;
+    loadValues(view, results, uncachedIndexes);
+    uncachedIndexes = [];
+    uncachedBytes = 0;
   }
-  if (missing.length > 0) loadValues(view, results, missing);
+  if (uncachedIndexes.length > 0) loadValues(view, results, uncachedIndexes);
   return results as KeyValue[];
 }
 
@@ -134,34 +128,34 @@ export function withValues(view: ReadView, versions: readonly StoredVersion[]): 
  */
 function loadValues(view: ReadView, versions: StoredVersion[], indexes: readonly number[]): void {
   for (const column of ["event", "history"] as const) {
-    const inColumn = indexes.filter((index) => isUnreadIn(column, versions[index]!));
-    if (inColumn.length === 0) continue;
-    const unread = inColumn.map((index) => versions[index] as ReferringVersion);
+    const indexesInColumn = indexes.filter((index) => hasUnreadValueInColumn(column, versions[index]!));
+    if (indexesInColumn.length === 0) continue;
+    const unreadVersions = indexesInColumn.map((index) => versions[index] as ReferringVersion);
     const rows = view.getMany(
       column,
-      unread.map(({ value }) => value.rowKey),
+      unreadVersions.map(({ value }) => value.rowKey),
     );
-    const values = unread.map(({ value }, index) => {
+    const values = unreadVersions.map(({ value }, index) => {
       const row = rows[index];
       invariant(row !== undefined && row.length > value.length, "a large value is in its row");
       return row.subarray(row.length - value.length);
     });
-    if (column === "event") view.values?.admit(unread, values);
-    const isLasting = view.hasLastingValues === true;
-    for (const [index, version] of unread.entries())
-      versions[inColumn[index]!] = toKeyValue(
+    if (column === "event") view.values?.admit(unreadVersions, values);
+    const canSkipCopy = view.hasLastingValues === true;
+    for (const [index, version] of unreadVersions.entries())
+      versions[indexesInColumn[index]!] = toKeyValue(
         version,
-        isLasting ? values[index]! : copyBytes(values[index]!),
+        canSkipCopy ? values[index]! : copyBytes(values[index]!),
       );
   }
 }
 
-function isReferringVersion(version: StoredVersion): version is ReferringVersion {
+function hasUnreadValue(version: StoredVersion): version is ReferringVersion {
   return !hasLoadedValue(version);
 }
 
-function isUnreadIn(column: UnreadValue["column"], version: StoredVersion): boolean {
-  return isReferringVersion(version) && version.value.column === column;
+function hasUnreadValueInColumn(column: UnreadValue["column"], version: StoredVersion): boolean {
+  return hasUnreadValue(version) && version.value.column === column;
 }
 
 function toKeyValue(

@@ -5,20 +5,13 @@ export interface ValueLayout {
    * their event, to which the row of `latest` refers.
    */
   readonly inlineBytesMax: number;
-  /** The same limit for every version of a key except the first. */
+  /** The longest value that is stored inline when a put updates an existing key. */
   readonly updatedInlineBytesMax: number;
-  /**
-   * If true, the row of a large value records where the superseded value is, which saves compaction a lookup.
-   */
+  /** If true, the event row of a large value also records where the superseded value is stored. This saves compaction a lookup. */
   readonly linksValues: boolean;
 }
 
-/**
- * The layout of state format 4. Keys that are written once stay fast to list: below 1 KiB, the extra lookup
- * of each read would cost more than the second copy. But a key that was updated once will mostly be updated
- * again, and each inline value would be written three times and merged in `history`. Never raise the lower
- * limit: compaction looks for large values only above it.
- */
+/** The value layout of state format 4. For a new key, values up to 1 KiB are inline, so that keys that are written once stay fast to list. For such values, an extra lookup on each read would cost more than storing a second copy. But a key that was updated once is likely to be updated again, and each inline value would be written three times and merged in `history`. So updates have a lower limit. Never raise that lower limit: compaction looks for large values only above it. */
 export const VALUE_LAYOUT: ValueLayout = {
   inlineBytesMax: 1024,
   updatedInlineBytesMax: 128,

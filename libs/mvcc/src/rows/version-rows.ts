@@ -4,22 +4,19 @@ import type { Revision } from "../model/types";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
 import { decodeEndRow, isEndRowKey } from "../migrations/separate-values";
 
-/** Marks a version that is not superseded. */
+/** The superseding revision of a version that is still current. */
 export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
 
 /** A version in `history`. */
 export interface VersionRow extends Row {
-  /**
-   * The revision that superseded the version. It is {@link NOT_SUPERSEDED} if the version is still current,
-   * and is in `history` only because its value is separate.
-   */
+  /** The revision that superseded the version, or {@link NOT_SUPERSEDED} if the version is still current. A current version is in `history` only if it has a large value of state format 2. */
   readonly superseding: Revision;
 }
 
-/** The versions in `history`, each combined with its end row. */
+/** Iterates over the versions in the `history` column, each with the revision that superseded it. State format 2 stores that revision in an extra "end row" after the version, and this iterator combines the two rows. */
 export class VersionRows implements Disposable {
   readonly #rows: RowIterator;
-  #lookahead: Row | undefined;
+  #lookaheadRow: Row | undefined;
 
   constructor(view: ReadView, from: Uint8Array, to: Uint8Array | undefined, options: ScanOptions = {}) {
     this.#rows = view.scan("history", from, to, options);
@@ -27,20 +24,20 @@ export class VersionRows implements Disposable {
 
   next(): VersionRow | undefined {
     for (;;) {
-      const row = this.#lookahead ?? this.#rows.next();
-      this.#lookahead = undefined;
+      const row = this.#lookaheadRow ?? this.#rows.next();
+      this.#lookaheadRow = undefined;
       if (row === undefined) return undefined;
-      if (isEndRowKey(row.key)) continue; // the end row of a version before the seek target
-      const superseding = readSupersedingRevision(row.value);
-      if (superseding !== 0) return { key: row.key, value: row.value, superseding };
-      this.#lookahead = this.#rows.next();
-      return { key: row.key, value: row.value, superseding: this.#takeEnd() };
+      if (isEndRowKey(row.key)) continue; // this row only ends a version that lies before the seek target
+      const supersedingRevision = readSupersedingRevision(row.value);
+      if (supersedingRevision !== 0) return { key: row.key, value: row.value, superseding: supersedingRevision };
+      this.#lookaheadRow = this.#rows.next();
+      return { key: row.key, value: row.value, superseding: this.#consumeEndRow() };
     }
   }
 
   seek(key: Uint8Array): void {
-    if (this.#lookahead !== undefined && compareBytes(this.#lookahead.key, key) >= 0) return;
-    this.#lookahead = undefined;
+    if (this.#lookaheadRow !== undefined && compareBytes(this.#lookaheadRow.key, key) >= 0) return;
+    this.#lookaheadRow = undefined;
     this.#rows.seek(key);
   }
 
@@ -52,10 +49,10 @@ export class VersionRows implements Disposable {
    * Consumes the end row that directly follows a version, if there is one, and returns its superseding
    * revision.
    */
-  #takeEnd(): Revision {
-    const end = this.#lookahead;
-    if (end === undefined || !isEndRowKey(end.key)) return NOT_SUPERSEDED;
-    this.#lookahead = undefined;
-    return decodeEndRow(end.value);
+  #consumeEndRow(): Revision {
+    const endRow = this.#lookaheadRow;
+    if (endRow === undefined || !isEndRowKey(endRow.key)) return NOT_SUPERSEDED;
+    this.#lookaheadRow = undefined;
+    return decodeEndRow(endRow.value);
   }
 }

@@ -1,9 +1,6 @@
 import { maxOf } from "@quorate/base";
 
-/**
- * The limits for the number and the length of the prefixes, which together take at most 64 KiB. One byte has
- * only 256 values, so a prefix never becomes empty.
- */
+/** The maximum number of prefixes. With `PREFIX_BYTES_MAX`, all prefixes take at most 64 KiB. There are only 256 different one-byte prefixes, so shortening never has to make a prefix empty. */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 
@@ -11,18 +8,18 @@ const PREFIX_BYTES_MAX = 256;
  * Returns a few prefixes, as long as possible, that cover all the given keys. Keys and prefixes are binary
  * strings.
  */
-export function changedPrefixes(changed: readonly string[]): string[] {
-  let length = PREFIX_BYTES_MAX;
+export function changedPrefixes(changedKeys: readonly string[]): string[] {
+  let prefixLength = PREFIX_BYTES_MAX;
   let prefixes = new Set<string>();
-  let last: string | undefined;
-  for (const key of changed) {
-    // The keys of a large deletion are in order, so most have the prefix of the one before.
-    if (last !== undefined && key.startsWith(last)) continue;
-    last = key.slice(0, length);
-    prefixes.add(last);
+  let lastPrefix: string | undefined;
+  for (const key of changedKeys) {
+    // The keys of a large deletion are in order, so most keys have the same prefix as the previous key.
+    if (lastPrefix !== undefined && key.startsWith(lastPrefix)) continue;
+    lastPrefix = key.slice(0, prefixLength);
+    prefixes.add(lastPrefix);
     while (prefixes.size > PREFIXES_MAX) {
-      length = maxOf(Array.from(prefixes, (prefix) => prefix.length)) - 1;
-      prefixes = truncateAll(prefixes, length);
+      prefixLength = maxOf(Array.from(prefixes, (prefix) => prefix.length)) - 1;
+      prefixes = truncateAll(prefixes, prefixLength);
     }
   }
   return [...prefixes];

@@ -10,7 +10,7 @@ import type { Event, KeyValue, Revision } from "../model/types";
 import type { ValueLayout } from "../rows/value-layout";
 import type { ReadView, WriteBatch } from "../model/view";
 
-/** A change as etcd stores it. For a delete, only the key counts. */
+/** A put or delete from an etcd database. For a delete, only the key of `kv` is used. */
 export type LoadedChange = Pick<Event, "kind" | "main" | "sub" | "kv">;
 
 /**
@@ -36,7 +36,7 @@ export class LoadingSession {
     this.#batch = batch;
   }
 
-  /** Looks up the keys of the next changes, many with one call. */
+  /** Loads the current rows of the keys that the next changes affect, with batched lookups. */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#overlay.entries.prefetch(keys);
   }
@@ -49,20 +49,19 @@ export class LoadingSession {
   load(change: LoadedChange): KeyValue | undefined {
     const { kind, main, sub, kv } = change;
     const entry = this.#overlay.entries.getOrLoad(kv.key);
-    const superseded = entry.row && withValue(this.#overlay, decodeLatestVersion(entry.key, entry.row));
+    const supersededKv = entry.row && withValue(this.#overlay, decodeLatestVersion(entry.key, entry.row));
     if (kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
-    // Before the compact revision, an event is only needed for its value, or to delete the version that it
-    // superseded.
+    // Below the compact revision, an event is recorded only if it holds a large value, or if compaction needs it to find and delete the version that it superseded.
     if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
       this.#recorder.dropValue(main, entry.droppedSub);
     else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
-    return superseded;
+    return supersededKv;
   }
 
   /**
-   * Writes the rest into the batch. The session must not be used afterwards.
+   * Writes the remaining changes into the write batch. The session must not be used afterwards.
    *
    * @returns By how many bytes the store grows.
    */
@@ -84,9 +83,9 @@ export function deleteWithoutEvent(
   key: Uint8Array,
   compaction: CompactionProgress,
 ): { readonly kv: KeyValue; readonly freedBytes: number } | undefined {
-  const stored = view.get("latest", key);
-  if (stored === undefined) return undefined;
-  const row = copyBytes(stored);
+  const storedRow = view.get("latest", key);
+  if (storedRow === undefined) return undefined;
+  const row = copyBytes(storedRow);
   const version = decodeLatestVersion(key, row);
   const kv = withValue(view, version);
   let freedBytes = key.length + row.length;
@@ -94,8 +93,7 @@ export function deleteWithoutEvent(
   if (!(version.value instanceof UnreadValue)) return { kv, freedBytes };
   const { column, rowKey } = version.value;
   const valueRow = view.get(column, rowKey)!;
-  // The event may refer to an earlier version that compaction has yet to delete. So the row becomes a plain
-  // event row, which that compaction then deletes.
+  // Compaction may still need this event to find and delete the version that it superseded. So the row is rewritten as a plain event row, which compaction deletes later.
   if (column === "event" && compareBytes(rowKey, compaction.row) >= 0) {
     const writer = new ByteWriter();
     encodeEvent(writer, decodeEventRow(rowKey, valueRow)[0]!);

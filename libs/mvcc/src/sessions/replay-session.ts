@@ -23,9 +23,9 @@ export class ReplaySession {
   readonly #recorder: EventRecorder;
   #revision: Revision;
   /** Sub revision of the last change; -1 before the first. */
-  #sub = -1;
+  #lastSubRevision = -1;
 
-  /** @param start The last revision in the store, and where values are stored. */
+  /** Takes the store's current revision, and the layout that decides which values are stored inline. */
   constructor(
     { revision, layout }: { readonly revision: Revision; readonly layout: ValueLayout },
     { view, recorder }: { readonly view: ReadView; readonly recorder: EventRecorder },
@@ -41,7 +41,7 @@ export class ReplaySession {
     return this.#revision;
   }
 
-  /** Looks up the keys of the next changes, many with one call. */
+  /** Loads the current rows of the keys that the next changes affect, with batched lookups. */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#overlay.entries.prefetch(keys);
   }
@@ -53,26 +53,26 @@ export class ReplaySession {
    */
   replay(event: Event): void {
     const { main, sub, kv } = event;
-    const isNext =
+    const followsLastChange =
       (main === this.#revision + 1 && sub === 0) ||
-      (main === this.#revision && this.#sub >= 0 && sub === this.#sub + 1);
-    if (!isNext)
+      (main === this.#revision && this.#lastSubRevision >= 0 && sub === this.#lastSubRevision + 1);
+    if (!followsLastChange)
       throw new ReplayMismatchError(
         `change ${main}.${sub} doesn't follow revision ${this.#revision}: the changes between them are missing`,
       );
     const entry = this.#overlay.entries.getOrLoad(kv.key);
     const versionBefore = entry.row === undefined ? 0 : versionOfLatest(entry.row);
-    const isExpected = event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
+    const matchesStoredVersion = event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
     if (event.kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
-    if (!isExpected || supersededRevision !== event.supersededRevision)
+    if (!matchesStoredVersion || supersededRevision !== event.supersededRevision)
       throw new ReplayMismatchError(
         `change ${main}.${sub} doesn't fit the restored data: it belongs to another history`,
       );
     this.#recorder.append({ ...event, supersededRevision, historyBytes }, entry);
     this.#revision = main;
-    this.#sub = sub;
+    this.#lastSubRevision = sub;
   }
 
   /**

@@ -49,7 +49,7 @@ export interface LeaseAttachments {
    * Is called when the lease of `key` changes. Either lease may be `NO_LEASE`. The key is valid only during
    * the call.
    */
-  onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void;
+  onLeaseChange(key: Uint8Array, oldLease: LeaseId, newLease: LeaseId): void;
 }
 
 /** A listener that accounts for the bytes of keys and their current values. */
@@ -57,11 +57,11 @@ export interface KeySizeListener {
   /**
    * Is called for each put and each deleted key. The key is valid only during the call.
    *
-   * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
-   * @param after The same after the change.
+   * @param bytesBefore The bytes of the key and its value before the change; 0 if the key didn't exist.
+   * @param bytesAfter The same after the change.
    * @param revisions The store's revisions before the command.
    */
-  onResize(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void;
+  onResize(key: Uint8Array, bytesBefore: number, bytesAfter: number, revisions: StoreRevisions): void;
 }
 
 const NO_ATTACHMENTS: LeaseAttachments = { onLeaseChange: () => undefined };
@@ -84,9 +84,9 @@ export interface WriteSessionDependencies {
 
 /** Lets a session write its changes in steps, also in the middle of a command. */
 export interface WriteSteps {
-  /** The memory for the changes of one step. */
+  /** The maximum memory for unwritten changes. Above it, the session writes the changes so far as one step. */
   readonly bytesMax: number;
-  /** Must call `flush` of the session, and write that batch to the store. */
+  /** Writes one step. The implementation must call the session's `flush`, and write the resulting batch to the store. */
   write(): void;
 }
 
@@ -96,8 +96,8 @@ export interface RewrittenValue {
   readonly bytes: number;
 }
 
-/** The memory of a change besides its key, its event and the row that it supersedes. */
-const CHANGE_BYTES = 128;
+/** The memory overhead of one change, in addition to its key, its event and the row that it supersedes. */
+const CHANGE_OVERHEAD_BYTES = 128;
 
 /** How many changes of each kind a batch makes. */
 export interface ChangeCounts {
@@ -106,7 +106,7 @@ export interface ChangeCounts {
 }
 
 /**
- * The changes of one apply batch. Commands run one after another, each between `begin` and `end`. A command
+ * The changes of one apply batch. Commands run one after another, each between `beginCommand` and `endCommand`. A command
  * that changes something takes the next main revision, and numbers its changes with sub revisions from 0.
  *
  * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`,
@@ -115,26 +115,23 @@ export interface ChangeCounts {
 export class WriteSession implements TxnStore, StoreRevisions {
   #overlay: OverlayView;
   readonly #recorder: EventRecorder;
-  readonly #attachments: LeaseAttachments;
+  readonly #leaseAttachments: LeaseAttachments;
   readonly #events: Event[] = [];
   readonly #supersededRows: (Uint8Array | undefined)[] = [];
   /** The number of keys that were deleted in bulk. Their events have no objects in `#events`. */
-  #bulkDeletes = 0;
-  /** The rows of all events, if `#events` lacks some. */
+  #bulkDeleteCount = 0;
+  /** Copies of all event rows of the batch. They are kept only after a bulk deletion, whose events are missing from `#events`. */
   readonly #eventRows: Row[] = [];
   #revision: Revision;
   #compactRevision: Revision;
   #nextSub = 0;
-  /** Is notified of each change from now on. */
+  /** The listener that is notified of the size change of each key that is put or deleted after this field is set. */
   sizeListener: KeySizeListener | undefined;
-  /**
-   * The values that puts with `ignore_value` have written again. They collect here until the owner of the
-   * session unsets this field.
-   */
+  /** The values that puts with `ignore_value` have written again. The list grows until the session's owner resets this field to `undefined`. */
   rewrittenValues: RewrittenValue[] | undefined;
-  /** The memory of the changes since the last step, without their events. */
-  #changedBytes = 0;
-  /** A summary of the steps that are already written. */
+  /** The memory used by the changes that aren't written yet, not counting their encoded events. */
+  #unwrittenChangeBytes = 0;
+  /** The change counts and key prefixes of the parts of a large batch that were already written to the store. */
   #writtenSteps: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
   #txn: RunningTxn | undefined;
 
@@ -144,7 +141,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   ) {
     this.#overlay = new OverlayView(dependencies.view, dependencies.bulkDelete);
     this.#recorder = dependencies.recorder;
-    this.#attachments = dependencies.attachments ?? NO_ATTACHMENTS;
+    this.#leaseAttachments = dependencies.attachments ?? NO_ATTACHMENTS;
     this.#revision = start.revision;
     this.#compactRevision = start.compactRevision;
   }
@@ -171,14 +168,14 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#txn !== undefined && this.#nextSub > 0 && this.#txn.keysChangedTwice.length > 0;
   }
 
-  /** True if a step was written. The events are only in the store then. */
+  /** True if the batch was too large for memory, and a part of it is already written. Its events must then be read from the store. */
   get hasSteps(): boolean {
     return this.#writtenSteps !== undefined;
   }
 
   /** The memory of the changes that are not written yet. */
   get unwrittenBytes(): number {
-    return this.#changedBytes + this.#recorder.length;
+    return this.#unwrittenChangeBytes + this.#recorder.length;
   }
 
   /**
@@ -187,7 +184,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
    */
   get events(): readonly Event[] {
     invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
-    if (this.#bulkDeletes === 0) return this.#events;
+    if (this.#bulkDeleteCount === 0) return this.#events;
     return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
   }
 
@@ -195,7 +192,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
    * For each of `events`, the row of `latest` that it superseded. The array is empty after a bulk deletion.
    */
   get supersededRows(): readonly (Uint8Array | undefined)[] {
-    return this.#bulkDeletes === 0 ? this.#supersededRows : [];
+    return this.#bulkDeleteCount === 0 ? this.#supersededRows : [];
   }
 
   get counts(): ChangeCounts {
@@ -204,10 +201,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
       if (kind === "put") puts += 1;
       else deletes += 1;
     }
-    return { puts, deletes: deletes + this.#bulkDeletes };
+    return { puts, deletes: deletes + this.#bulkDeleteCount };
   }
 
-  /** What the commands have cost so far. */
+  /** The rows and bytes that the session's commands have read or changed so far. */
   get cost(): Readonly<BatchCost> {
     const { rows, bytes } = this.#overlay.cost;
     return { rows, bytes: bytes + this.#recorder.length };
@@ -225,21 +222,18 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   /** A few prefixes, as binary strings, so that each changed key starts with one of them. */
   get changedPrefixes(): readonly string[] {
-    const names = this.changedRows.map(({ key }) => binaryString(key));
-    for (const span of this.removedSpans) pushAll(names, span.names);
-    pushAll(names, this.#writtenSteps?.prefixes ?? []);
-    return changedPrefixes(names);
+    const keyStrings = this.changedRows.map(({ key }) => binaryString(key));
+    for (const span of this.removedSpans) pushAll(keyStrings, span.names);
+    pushAll(keyStrings, this.#writtenSteps?.prefixes ?? []);
+    return changedPrefixes(keyStrings);
   }
 
-  /** Where values are stored that are put from now on. */
+  /** Sets the layout that decides which values are stored inline, for all puts from now on. */
   set layout(layout: ValueLayout) {
     this.#overlay.changes.layout = layout;
   }
 
-  /**
-   * Loads the keys that the next commands need, many with one call. Best in the order in which they are
-   * needed.
-   */
+  /** Loads the keys that the next commands need, with batched lookups. Pass the keys in the order in which the commands will use them, which is fastest. */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#overlay.entries.prefetch(keys);
   }
@@ -270,7 +264,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const oldLease = oldRow === undefined ? NO_LEASE : leaseOfLatest(oldRow);
     const lease = oldRow !== undefined && request.ignoreLease ? oldLease : request.lease;
     const needsOldValue = request.prevKv || request.ignoreValue;
-    const oldKv = oldRow !== undefined && needsOldValue ? this.#keyValue(entry.key, oldRow) : undefined;
+    const oldKv = oldRow !== undefined && needsOldValue ? this.#readKeyValue(entry.key, oldRow) : undefined;
     const value = oldKv !== undefined && request.ignoreValue ? oldKv.value : request.value;
     if (request.ignoreValue) {
       this.rewrittenValues ??= [];
@@ -279,14 +273,14 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
     kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
-    if (lease !== oldLease) this.#attachments.onLeaseChange(entry.key, oldLease, lease);
+    if (lease !== oldLease) this.#leaseAttachments.onLeaseChange(entry.key, oldLease, lease);
     this.sizeListener?.onResize(
       entry.key,
       liveKeyValueBytes(entry.key, oldRow),
       entry.key.length + value.length,
       this,
     );
-    this.#record("put", entry, kv);
+    this.#recordEvent("put", entry, kv);
     if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
     return { revision: main, prevKv };
@@ -294,26 +288,26 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
     this.#writeStepIfDue();
-    const previous: StoredVersion[] = [];
-    let deleted = 0;
-    const remove = (entry: LatestEntry): void => {
+    const previousVersions: StoredVersion[] = [];
+    let deletedCount = 0;
+    const deleteEntry = (entry: LatestEntry): void => {
       if (entry.row === undefined) return;
-      // A value that the same command has put can't be read after its deletion.
-      const isNew = entry.changedIn === this.#nextRevision;
+      // If this same command has put the value, it must be read now, because it can't be read after the deletion.
+      const wasPutByThisCommand = entry.changedIn === this.#nextRevision;
       const version = decodeLatestVersion(entry.key, entry.row);
-      if (request.prevKv) previous.push(isNew ? withValue(this.#overlay, version) : version);
+      if (request.prevKv) previousVersions.push(wasPutByThisCommand ? withValue(this.#overlay, version) : version);
       this.#delete(entry, entry.row);
-      deleted += 1;
+      deletedCount += 1;
     };
-    if (isSingleKey(request)) remove(this.#overlay.entries.getOrLoad(request.key));
+    if (isSingleKey(request)) deleteEntry(this.#overlay.entries.getOrLoad(request.key));
     else if (!isEmptyRange(request)) {
       const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => {
         if (request.prevKv)
-          previous.push(decodeLatestVersion(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
+          previousVersions.push(decodeLatestVersion(PREV_KV_ARENA.copy(key), PREV_KV_ARENA.copy(row)));
         this.#recordBulkDelete(key, row);
-        deleted += 1;
+        deletedCount += 1;
       };
-      const deletion = this.#deletion(remove, onBulkDeleted);
+      const deletion = this.#createDeletion(deleteEntry, onBulkDeleted);
       for (let from: Uint8Array | undefined = request.key; from !== undefined;) {
         this.#writeStepIfDue();
         from = this.#overlay.deletions.deleteRange(
@@ -324,20 +318,20 @@ export class WriteSession implements TxnStore, StoreRevisions {
         );
       }
     }
-    return { revision: this.visibleRevision, deleted, prevKvs: withValues(this.#overlay, previous) };
+    return { revision: this.visibleRevision, deleted: deletedCount, prevKvs: withValues(this.#overlay, previousVersions) };
   }
 
   /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
-  deleteKeys(names: readonly string[]): void {
+  deleteKeys(keyStrings: readonly string[]): void {
     this.#writeStepIfDue();
-    const remove = (entry: LatestEntry): void => {
+    const deleteEntry = (entry: LatestEntry): void => {
       if (entry.row !== undefined) this.#delete(entry, entry.row);
     };
     const onBulkDeleted = (key: Uint8Array, row: Uint8Array): void => this.#recordBulkDelete(key, row);
-    this.#overlay.deletions.deleteKeys(names, this.#deletion(remove, onBulkDeleted));
+    this.#overlay.deletions.deleteKeys(keyStrings, this.#createDeletion(deleteEntry, onBulkDeleted));
   }
 
-  #deletion(onEntry: Deletion["onEntry"], onBulkDeleted: Deletion["onBulkDeleted"]): Deletion {
+  #createDeletion(onEntry: Deletion["onEntry"], onBulkDeleted: Deletion["onBulkDeleted"]): Deletion {
     return { main: this.#nextRevision, onEntry, onBulkDeleted };
   }
 
@@ -361,13 +355,13 @@ export class WriteSession implements TxnStore, StoreRevisions {
    * @returns By how many bytes the store grows; may be negative.
    */
   flush(batch: WriteBatch): number {
-    const growth = this.#overlay.flush(batch);
-    if (this.#bulkDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
-    const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
+    const growthBytes = this.#overlay.flush(batch);
+    if (this.#bulkDeleteCount === 0 || this.hasSteps) return growthBytes + this.#recorder.flush(batch);
+    const putAndKeepCopy = (column: "event", key: Uint8Array, value: Uint8Array): void => {
       this.#eventRows.push({ key: copyBytes(key), value: copyBytes(value) });
       batch.put(column, key, value);
     };
-    return growth + this.#recorder.flush({ put });
+    return growthBytes + this.#recorder.flush({ put: putAndKeepCopy });
   }
 
   get #isStepDue(): boolean {
@@ -375,30 +369,26 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return steps !== undefined && this.unwrittenBytes > steps.bytesMax;
   }
 
-  /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
+  /** Writes the changes so far to the store if they exceed the memory limit for one step, and continues with an empty overlay. */
   #writeStepIfDue(): void {
     if (!this.#isStepDue) return;
     const { steps, view, bulkDelete } = this.dependencies;
     const { cost } = this;
     const { layout } = this.#overlay.changes;
-    const unfinished = this.#unfinishedEntries();
+    const entriesToCarryOver = this.#entriesThatMayChangeAgain();
     this.#writtenSteps = { counts: this.counts, prefixes: this.changedPrefixes };
     steps!.write();
     this.#overlay = new OverlayView(view, bulkDelete, cost);
     this.#overlay.changes.layout = layout;
-    for (const entry of unfinished) this.#overlay.entries.carryOver(entry);
+    for (const entry of entriesToCarryOver) this.#overlay.entries.carryOver(entry);
     this.#events.length = 0;
     this.#supersededRows.length = 0;
-    this.#bulkDeletes = 0;
-    this.#changedBytes = 0;
+    this.#bulkDeleteCount = 0;
+    this.#unwrittenChangeBytes = 0;
   }
 
-  /**
-   * Returns the entries that the running transaction has changed and may change again. A written event row
-   * can't be changed. So if the version in such an entry will end within this revision, its event is marked
-   * now as one that no version refers to.
-   */
-  #unfinishedEntries(): readonly LatestEntry[] {
+  /** Returns the entries of the keys that the running transaction has changed and may change again. If such a key has a large value that the transaction will replace, its event row is marked as unreferenced now, because the row can't be changed once it is written. */
+  #entriesThatMayChangeAgain(): readonly LatestEntry[] {
     const txn = this.#txn;
     if (txn === undefined) return [];
     const main = this.#nextRevision;
@@ -415,7 +405,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return (this.#revision + 1) as Revision;
   }
 
-  #keyValue(key: Uint8Array, row: Uint8Array): KeyValue {
+  #readKeyValue(key: Uint8Array, row: Uint8Array): KeyValue {
     return withValue(this.#overlay, decodeLatestVersion(key, row));
   }
 
@@ -423,9 +413,9 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const main = this.#nextRevision;
     const lease = leaseOfLatest(row);
     this.#overlay.changes.delete(entry, main);
-    if (lease !== NO_LEASE) this.#attachments.onLeaseChange(entry.key, lease, NO_LEASE);
+    if (lease !== NO_LEASE) this.#leaseAttachments.onLeaseChange(entry.key, lease, NO_LEASE);
     this.sizeListener?.onResize(entry.key, liveKeyValueBytes(entry.key, row), 0, this);
-    this.#record("delete", entry, tombstone(entry.key, main));
+    this.#recordEvent("delete", entry, tombstone(entry.key, main));
   }
 
   /** Records the event of a stored row that the overlay has already deleted in bulk. */
@@ -433,15 +423,15 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const supersededRevision = modRevisionOfLatest(row);
     const historyBytes = historyRowBytes(key, valueBytesOfLatest(row));
     const metadata = { main: this.#nextRevision, sub: this.#nextSub, supersededRevision, historyBytes };
-    if (isLeased(row)) this.#attachments.onLeaseChange(key, leaseOfLatest(row), NO_LEASE);
+    if (isLeased(row)) this.#leaseAttachments.onLeaseChange(key, leaseOfLatest(row), NO_LEASE);
     this.sizeListener?.onResize(key, liveKeyValueBytes(key, row), 0, this);
     this.#recorder.appendDelete(key, metadata);
-    this.#changedBytes += CHANGE_BYTES + key.length + row.length;
-    this.#bulkDeletes += 1;
+    this.#unwrittenChangeBytes += CHANGE_OVERHEAD_BYTES + key.length + row.length;
+    this.#bulkDeleteCount += 1;
     this.#nextSub += 1;
   }
 
-  #record(kind: Event["kind"], entry: LatestEntry, kv: KeyValue): void {
+  #recordEvent(kind: Event["kind"], entry: LatestEntry, kv: KeyValue): void {
     const event: Event = {
       kind,
       main: this.#nextRevision,
@@ -453,7 +443,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#events.push(event);
     this.#supersededRows.push(entry.supersededRow);
     this.#recorder.append(event, entry);
-    this.#changedBytes += CHANGE_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
+    this.#unwrittenChangeBytes += CHANGE_OVERHEAD_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
     this.#nextSub += 1;
   }
 }

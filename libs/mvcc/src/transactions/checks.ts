@@ -10,7 +10,7 @@ import {
 } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** The leases that a put can name. */
+/** The set of existing leases, against which the lease of a put is checked. */
 export interface LeaseTable {
   has(id: LeaseId): boolean;
 }
@@ -54,8 +54,8 @@ export function checkPutOfTxn(
 }
 
 function checkLease(request: PutRequest, leases: LeaseTable): MvccError | undefined {
-  const exists = request.lease === NO_LEASE || request.ignoreLease || leases.has(request.lease);
-  return exists ? undefined : { code: "lease-not-found" };
+  const isLeaseValid = request.lease === NO_LEASE || request.ignoreLease || leases.has(request.lease);
+  return isLeaseValid ? undefined : { code: "lease-not-found" };
 }
 
 /** Checks that the key exists, if the put uses `ignore_value` or `ignore_lease`. */
@@ -65,9 +65,9 @@ function checkKeyExists(
   deletedBefore: readonly KeyRange[],
 ): MvccError | undefined {
   if (!request.ignoreValue && !request.ignoreLease) return undefined;
-  const exists = view.get("latest", request.key) !== undefined;
-  const deleted = deletedBefore.some((range) => rangeContains(range, request.key));
-  return exists && !deleted ? undefined : { code: "key-not-found" };
+  const keyExists = view.get("latest", request.key) !== undefined;
+  const isDeletedByTxn = deletedBefore.some((range) => rangeContains(range, request.key));
+  return keyExists && !isDeletedByTxn ? undefined : { code: "key-not-found" };
 }
 
 /**

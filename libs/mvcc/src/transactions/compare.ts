@@ -18,7 +18,7 @@ export function evaluateCompare(view: ReadView, compare: Compare, currentRevisio
   }
 }
 
-/** Evaluates a compare against one version. If it compares the value, that must have been read. */
+/** Evaluates a transaction's compare against one version of a key. If the compare targets the value, a large value must already be loaded. */
 export function evaluateOnVersion(compare: Compare, kv: StoredVersion): boolean {
   const { target } = compare;
   switch (target.kind) {
@@ -48,26 +48,26 @@ export function evaluateOnMissingKey(compare: Compare): boolean {
   return matchesOperator(compare, 0 - target.operand);
 }
 
-function compareLeaseIds(stored: bigint, operand: bigint): number {
-  if (stored < operand) return -1;
-  return stored > operand ? 1 : 0;
+function compareLeaseIds(storedLeaseId: bigint, operand: bigint): number {
+  if (storedLeaseId < operand) return -1;
+  return storedLeaseId > operand ? 1 : 0;
 }
 
 /**
  * True if the result of a comparison satisfies the compare's operator.
  *
- * @param order The stored value compared with the operand: negative, zero or positive.
+ * @param comparison The stored value compared with the operand: negative, zero or positive.
  */
-function matchesOperator(compare: Compare, order: number): boolean {
+function matchesOperator(compare: Compare, comparison: number): boolean {
   switch (compare.result) {
     case "equal":
-      return order === 0;
+      return comparison === 0;
     case "greater":
-      return order > 0;
+      return comparison > 0;
     case "less":
-      return order < 0;
+      return comparison < 0;
     case "not-equal":
-      return order !== 0;
+      return comparison !== 0;
     default:
       return assertNever(compare.result);
   }

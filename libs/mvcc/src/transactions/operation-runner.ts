@@ -33,16 +33,13 @@ export interface TxnStore {
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse;
 }
 
-const UNSET = 0 as Revision;
+const UNSET_REVISION = 0 as Revision;
 
-/**
- * Runs the operations of one command whose response a client waits for. Key-values that exceed the response
- * budget are left unread.
- */
+/** Runs the operations of one command whose response a client waits for. Key-values that exceed the memory budget for responses aren't read now, but later, while the response is sent. */
 export class OperationRunner {
   readonly #startRevision: Revision;
-  readonly #changed: KeyRange[] = [];
-  #interim: Map<KeyRange, StoredVersion> | undefined;
+  readonly #changedRanges: KeyRange[] = [];
+  #interimVersionCopies: Map<KeyRange, StoredVersion> | undefined;
 
   constructor(
     private readonly store: TxnStore,
@@ -54,21 +51,21 @@ export class OperationRunner {
 
   range(request: RangeRequest): RangeResponse {
     const { view, visibleRevision: revision } = this.store;
-    const unread = this.#deferIfOverBudget(request);
-    return unread === undefined
+    const unreadRange = this.#deferIfOverBudget(request);
+    return unreadRange === undefined
       ? range(view, request, revision)
-      : { revision, kvs: [], more: false, count: 0, unread };
+      : { revision, kvs: [], more: false, count: 0, unread: unreadRange };
   }
 
   put(request: PutRequest): PutResponse {
-    const unread = this.#beforeChange({ key: request.key, rangeEnd: undefined }, request.prevKv);
+    const unread = this.#recordUpcomingChange({ key: request.key, rangeEnd: undefined }, request.prevKv);
     return unread === undefined
       ? this.store.put(request)
       : { ...this.store.put(withoutPrevKv(request)), unread };
   }
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    const unread = this.#beforeChange(request, request.prevKv);
+    const unread = this.#recordUpcomingChange(request, request.prevKv);
     if (unread === undefined) return this.store.deleteRange(request);
     return { ...this.store.deleteRange(withoutPrevKv(request)), unread };
   }
@@ -78,9 +75,9 @@ export class OperationRunner {
    *
    * @returns The previous key-values as an unread range, if they are requested and exceed the budget.
    */
-  #beforeChange(keys: KeyRange, wantsPrevious: boolean): UnreadRange | undefined {
-    const unread = wantsPrevious ? this.#deferIfOverBudget(requestForAll(keys)) : undefined;
-    this.#changed.push(keys);
+  #recordUpcomingChange(keyRange: KeyRange, wantsPrevKv: boolean): UnreadRange | undefined {
+    const unread = wantsPrevKv ? this.#deferIfOverBudget(toUnlimitedRangeRequest(keyRange)) : undefined;
+    this.#changedRanges.push(keyRange);
     return unread;
   }
 
@@ -88,49 +85,48 @@ export class OperationRunner {
     const { store } = this;
     if (this.budget.tryCharge(store.view, request, store.visibleRevision)) return undefined;
     if (request.revision > 0) return { request, changed: [] };
-    const changed = store.visibleRevision === this.#startRevision ? [] : [...this.#changed];
+    const changed = store.visibleRevision === this.#startRevision ? [] : [...this.#changedRanges];
     const unread = { request: { ...request, revision: this.#startRevision }, changed };
     return store.changesKeyTwice === true ? { ...unread, interim: this.#interimVersions(request) } : unread;
   }
 
-  /** The versions that the command has put in a range so far. All ranges share one copy of each. */
-  #interimVersions(keys: KeyRange): StoredVersion[] {
+  /** Returns the versions that the command has put in a key range so far. Each version is copied only once, and all of the command's range operations share that copy. */
+  #interimVersions(keyRange: KeyRange): StoredVersion[] {
     const { view } = this.store;
-    const copies = (this.#interim ??= new Map<KeyRange, StoredVersion>());
+    const copies = (this.#interimVersionCopies ??= new Map<KeyRange, StoredVersion>());
     const versionsByKey = new Map<string, StoredVersion>();
-    for (const change of this.#changed) {
+    for (const change of this.#changedRanges) {
       const version =
-        isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
+        isSingleKey(change) && rangeContains(keyRange, change.key) ? currentVersion(view, change.key) : undefined;
       if (version === undefined) continue;
-      // Compaction keeps the event row until this response is sent. But the second change of the key removes
-      // a value in `history`.
-      const isInEvent = version.value instanceof UnreadValue && version.value.column === "event";
-      if (!copies.has(change)) copies.set(change, isInEvent ? version : withValue(view, version));
+      // A large value in an event row can be read later, because compaction keeps the row until this response is sent. A large value in `history` must be read now, because the key's second change removes it.
+      const isValueInEventRow = version.value instanceof UnreadValue && version.value.column === "event";
+      if (!copies.has(change)) copies.set(change, isValueInEventRow ? version : withValue(view, version));
       versionsByKey.set(binaryString(change.key), copies.get(change)!);
     }
     return [...versionsByKey.values()];
   }
 }
 
-/** The same change, without the previous key-values in its response. */
+/** Returns the put or delete request with `prevKv` turned off. */
 export function withoutPrevKv<Request extends PutRequest | DeleteRangeRequest>(request: Request): Request {
   return request.prevKv ? { ...request, prevKv: false } : request;
 }
 
-function requestForAll({ key, rangeEnd }: KeyRange): RangeRequest {
+function toUnlimitedRangeRequest({ key, rangeEnd }: KeyRange): RangeRequest {
   return {
     key,
     rangeEnd,
     limit: 0,
-    revision: UNSET,
+    revision: UNSET_REVISION,
     sortOrder: "none",
     sortTarget: "key",
     serializable: false,
     keysOnly: false,
     countOnly: false,
-    minModRevision: UNSET,
-    maxModRevision: UNSET,
-    minCreateRevision: UNSET,
-    maxCreateRevision: UNSET,
+    minModRevision: UNSET_REVISION,
+    maxModRevision: UNSET_REVISION,
+    minCreateRevision: UNSET_REVISION,
+    maxCreateRevision: UNSET_REVISION,
   };
 }

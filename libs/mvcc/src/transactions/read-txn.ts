@@ -26,17 +26,17 @@ export interface ReadTxnSource {
   readonly view: ReadView;
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
-  /** The size limit of the response. Once it is reached, the remaining ranges are left unread. */
+  /** The size limit of the response. Once the limit is reached, the remaining ranges are deferred, to be read while the response is sent. */
   readonly responseBytesMax: number;
 }
 
 export type ReadTxnResult = { readonly response: TxnResponse } | { readonly error: MvccError };
 
-/** Work that pauses whenever the budget of a step is spent. */
-type Steps<Result> = Generator<void, Result, void>;
+/** A computation that yields whenever the read budget of the current step is used up. */
+type PausableWork<Result> = Generator<void, Result, void>;
 
 /** Opening a range takes as long as reading this many rows. */
-const SEEK_ROWS = 8;
+const SEEK_COST_IN_ROWS = 8;
 
 /** True if a read-only transaction names a range of keys, so that it may read any number of rows. */
 export function readsRanges({ compare, success, failure }: TxnRequest): boolean {
@@ -47,16 +47,13 @@ function isMultiKeyRange(op: RequestOp): boolean {
   return op.kind === "range" && !isSingleKey(op.request);
 }
 
-/**
- * Runs a read-only transaction in steps, between which the store may change. All steps read at the revision
- * of the first one.
- */
+/** Runs a read-only transaction in steps. The store may change between steps, but all steps read at the revision of the first step. */
 export class ReadTxn implements Disposable {
-  #steps = this.#run();
+  #readGenerator = this.#runInSteps();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
   /** The oldest revision that the steps read. */
   #oldestRevision = Number.POSITIVE_INFINITY;
-  #restarts = 0;
+  #restartCount = 0;
   #responseBytes = 0;
 
   constructor(
@@ -72,19 +69,19 @@ export class ReadTxn implements Disposable {
   step(budget: RangeBudget): ReadTxnResult | undefined {
     if (this.source.revisions().compactRevision > this.#oldestRevision) {
       this[Symbol.dispose]();
-      this.#steps = this.#run();
-      this.#restarts += 1;
+      this.#readGenerator = this.#runInSteps();
+      this.#restartCount += 1;
     }
-    this.#budget = this.#restarts > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
-    const { done, value } = this.#steps.next();
+    this.#budget = this.#restartCount > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
+    const { done, value } = this.#readGenerator.next();
     return done === true ? value : undefined;
   }
 
   [Symbol.dispose](): void {
-    this.#steps[Symbol.dispose]();
+    this.#readGenerator[Symbol.dispose]();
   }
 
-  *#run(): Steps<ReadTxnResult> {
+  *#runInSteps(): PausableWork<ReadTxnResult> {
     const { revision, compactRevision } = this.source.revisions();
     this.#oldestRevision = revision;
     this.#responseBytes = 0;
@@ -98,18 +95,17 @@ export class ReadTxn implements Disposable {
       requests.push(op.request.revision > 0 ? op.request : { ...op.request, revision });
     }
     for (const request of requests) this.#oldestRevision = Math.min(this.#oldestRevision, request.revision);
-    // A compaction during the compares may have removed a revision that a range names. The next step starts
-    // again then.
+    // A compaction during the compares may have removed a revision that one of the ranges requests. In that case, yield, so that the next `step` call restarts the transaction.
     if (this.source.revisions().compactRevision > this.#oldestRevision) yield;
     const responses: ResponseOp[] = [];
     for (const request of requests) {
-      const response = (yield* this.#range(request)) ?? unreadResponse(request, revision);
+      const response = (yield* this.#readRange(request)) ?? unreadResponse(request, revision);
       responses.push({ kind: "range", response: { ...response, revision } });
     }
     return { response: { revision, succeeded, responses } };
   }
 
-  *#evaluateCompare(compare: Compare, revision: Revision): Steps<boolean> {
+  *#evaluateCompare(compare: Compare, revision: Revision): PausableWork<boolean> {
     const wantsValues = compare.target.kind === "value";
     let isSatisfied: boolean | undefined;
     // No scan stays open between two steps.
@@ -117,7 +113,7 @@ export class ReadTxn implements Disposable {
       if (isSpent(this.#budget)) yield;
       const { view, revisions } = this.source;
       const versions = openVersions(view, { ...compare, key }, revision, revisions().revision, wantsValues);
-      this.#budget.rows -= SEEK_ROWS;
+      this.#budget.rows -= SEEK_COST_IN_ROWS;
       try {
         do {
           const kv = versions.next();
@@ -139,7 +135,7 @@ export class ReadTxn implements Disposable {
    *
    * @returns `undefined` if the range doesn't fit into the response.
    */
-  *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
+  *#readRange(request: RangeRequest): PausableWork<RangeResponse | undefined> {
     const { limit } = request;
     const kvs: KeyValue[] = [];
     let count = 0;
@@ -148,7 +144,7 @@ export class ReadTxn implements Disposable {
       if (this.#responseBytes >= this.source.responseBytesMax) return undefined;
       while (isSpent(this.#budget)) yield;
       // After the limit, one more key is read to set `more`. The remaining keys are only counted.
-      const isProbe = limit > 0 && kvs.length >= limit;
+      const isProbingForMore = limit > 0 && kvs.length >= limit;
       const remainingRequest: RangeRequest = {
         ...request,
         key,
@@ -162,22 +158,22 @@ export class ReadTxn implements Disposable {
         this.#budget,
       );
       if (slice === undefined || "error" in slice) return yield* this.#readSorted(request);
-      this.#budget.rows -= SEEK_ROWS;
+      this.#budget.rows -= SEEK_COST_IN_ROWS;
       const { response } = slice;
       count += response.count;
-      more ||= response.more || (isProbe && response.kvs.length > 0);
-      if (!isProbe) for (const kv of response.kvs) kvs.push(this.#addToResponseSize(kv));
+      more ||= response.more || (isProbingForMore && response.kvs.length > 0);
+      if (!isProbingForMore) for (const kv of response.kvs) kvs.push(this.#addToResponseSize(kv));
       key = slice.next;
     }
     return { revision: request.revision, kvs, more, count };
   }
 
-  *#readSorted(request: RangeRequest): Steps<RangeResponse | undefined> {
+  *#readSorted(request: RangeRequest): PausableWork<RangeResponse | undefined> {
     const { view, revisions, responseBytesMax } = this.source;
     const bytesMax = responseBytesMax - this.#responseBytes;
-    using sorted = new SortedRange(request, { view, revisions, bytesMax });
-    let result = sorted.step(this.#budget);
-    for (; result === undefined; result = sorted.step(this.#budget)) yield;
+    using sortedRange = new SortedRange(request, { view, revisions, bytesMax });
+    let result = sortedRange.step(this.#budget);
+    for (; result === undefined; result = sortedRange.step(this.#budget)) yield;
     if ("error" in result) return undefined;
     for (const kv of result.response.kvs) this.#addToResponseSize(kv);
     return result.response;

@@ -10,10 +10,7 @@ export interface ResponseSizeLimits {
   readonly view: ReadView;
   /** The newest revision in `view`. */
   readonly revision: Revision;
-  /**
-   * An upper bound for the bytes of all keys and values in the view. If it is small, no rows need to be read.
-   * Members may pass different bounds, because the result doesn't depend on it.
-   */
+  /** An upper bound for the bytes of all keys and values in the view. If the bound is small enough, the size check needs to read no rows. Members may pass different bounds, because the result of the check doesn't depend on the bound. */
   readonly storedBytes: number;
   /** Maximum size of a key with its value. */
   readonly keyValueBytesMax: number;
@@ -25,21 +22,21 @@ export function isDeletionTooLarge(limits: ResponseSizeLimits, keys: KeyRange): 
   return isTooLarge(limits, [{ keys }], 0);
 }
 
-/** True if the response to a transaction along `path` would be too large. */
+/** True if the response to a transaction would be too large when it takes the branches in `path`. */
 export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path: TxnPath): boolean {
-  const returned: ReturnedRange[] = [];
+  const returnedRanges: ReturnedRange[] = [];
   let putBytes = 0;
   for (const op of executedOperations(txn, path)) {
     if (op.kind === "put") {
       const { key, value, prevKv } = op.request;
       putBytes += key.length + value.length + KEY_VALUE_OVERHEAD_BYTES;
-      if (prevKv) returned.push({ keys: { key, rangeEnd: undefined } });
-    } else if (op.kind === "delete-range" && op.request.prevKv) returned.push({ keys: op.request });
+      if (prevKv) returnedRanges.push({ keys: { key, rangeEnd: undefined } });
+    } else if (op.kind === "delete-range" && op.request.prevKv) returnedRanges.push({ keys: op.request });
     else if (op.kind === "range" && !op.request.countOnly)
-      returned.push({ keys: op.request, range: op.request });
+      returnedRanges.push({ keys: op.request, range: op.request });
   }
-  // Any operation may return all that the transaction puts.
-  return isTooLarge(limits, returned, putBytes * returned.length);
+  // Assume the worst case: each operation that returns key-values also returns everything that the transaction puts.
+  return isTooLarge(limits, returnedRanges, putBytes * returnedRanges.length);
 }
 
 /** The key-values that one operation returns. */
@@ -50,19 +47,18 @@ interface ReturnedRange {
 
 function isTooLarge(
   limits: ResponseSizeLimits,
-  returned: readonly ReturnedRange[],
+  returnedRanges: readonly ReturnedRange[],
   putBytes: number,
 ): boolean {
   const { storedBytes, keyValueBytesMax, responseBytesMax } = limits;
-  // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the
-  // store.
+  // A stored row has 32 bytes of overhead besides key and value, and a key-value in a response has at most 64. So a response is never larger than twice the store.
   const wholeStoreBytes = 2 * storedBytes;
   let upperBoundBytes = putBytes;
-  for (const { keys } of returned)
+  for (const { keys } of returnedRanges)
     upperBoundBytes += isSingleKey(keys) ? Math.min(wholeStoreBytes, keyValueBytesMax) : wholeStoreBytes;
   if (upperBoundBytes <= responseBytesMax) return false;
   let bytesLeft = responseBytesMax - putBytes;
-  for (const returnedRange of returned) {
+  for (const returnedRange of returnedRanges) {
     bytesLeft -= measureReturnedBytes(limits, returnedRange, bytesLeft);
     if (bytesLeft < 0) return true;
   }
@@ -81,17 +77,17 @@ function measureReturnedBytes(
   const versions = openStoredVersions(view, keys, readRevision, revision, stopsAtLimit ? limit : undefined);
   try {
     let bytes = 0;
-    let largest = 0;
+    let largestKeyValueBytes = 0;
     let count = 0;
-    // A sorted range may return any of them, so each counts like the largest.
-    const returnedBytes = (): number => Math.min(bytes, limit * largest);
+    // A sorted range may return any of the key-values, so assume that each returned key-value is as large as the largest.
+    const returnedBytes = (): number => Math.min(bytes, limit * largestKeyValueBytes);
     while (returnedBytes() <= bytesMax && !(stopsAtLimit && count === limit)) {
       const version = versions.next();
       if (version === undefined) break;
       if (range !== undefined && !matchesFilters(range, version)) continue;
       const size = sizeInResponse(version, range?.keysOnly === true);
       bytes += size;
-      largest = Math.max(largest, size);
+      largestKeyValueBytes = Math.max(largestKeyValueBytes, size);
       count += 1;
     }
     return returnedBytes();

@@ -17,8 +17,8 @@ export interface KeyChangedTwice {
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;
-  /** Computed only when it is needed, because most transactions are not written in steps. */
-  #changedTwice: readonly KeyChangedTwice[] | undefined;
+  /** The cached result of `keysChangedTwice`. It is computed lazily, because most transactions are written at once and never need it. */
+  #cachedKeysChangedTwice: readonly KeyChangedTwice[] | undefined;
 
   constructor(
     private readonly request: TxnRequest,
@@ -26,7 +26,7 @@ export class RunningTxn {
   ) {}
 
   get keysChangedTwice(): readonly KeyChangedTwice[] {
-    if (this.#changedTwice !== undefined) return this.#changedTwice;
+    if (this.#cachedKeysChangedTwice !== undefined) return this.#cachedKeysChangedTwice;
     const deletions: { readonly range: KeyRange; readonly putsBefore: number }[] = [];
     const lastPuts = new Map<
       string,
@@ -37,15 +37,15 @@ export class RunningTxn {
       if (op.kind === "delete-range") deletions.push({ range: op.request, putsBefore });
       if (op.kind !== "put") continue;
       const { key } = op.request;
-      const name = binaryString(key);
-      lastPuts.set(name, { key, putsBefore, isRepeated: lastPuts.has(name) });
+      const keyString = binaryString(key);
+      lastPuts.set(keyString, { key, putsBefore, isRepeated: lastPuts.has(keyString) });
       putsBefore += 1;
     }
-    this.#changedTwice = [...lastPuts.values()].flatMap(({ key, putsBefore, isRepeated }) => {
+    this.#cachedKeysChangedTwice = [...lastPuts.values()].flatMap(({ key, putsBefore, isRepeated }) => {
       const deletion = deletions.findLast(({ range }) => rangeContains(range, key));
       if (deletion === undefined && !isRepeated) return [];
       return { key, putsBeforeLast: Math.max(putsBefore, deletion?.putsBefore ?? 0) };
     });
-    return this.#changedTwice;
+    return this.#cachedKeysChangedTwice;
   }
 }

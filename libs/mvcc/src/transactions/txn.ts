@@ -15,23 +15,19 @@ export type TxnPath = readonly boolean[];
 
 export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Revision): TxnPath {
   const path: boolean[] = [];
-  extendPath(view, txn, currentRevision, path);
+  appendBranchChoices(view, txn, currentRevision, path);
   return path;
 }
 
-function extendPath(view: ReadView, txn: TxnRequest, currentRevision: Revision, path: boolean[]): void {
+function appendBranchChoices(view: ReadView, txn: TxnRequest, currentRevision: Revision, path: boolean[]): void {
   const succeeded = txn.compare.every((compare) => evaluateCompare(view, compare, currentRevision));
   path.push(succeeded);
   for (const op of succeeded ? txn.success : txn.failure) {
-    if (op.kind === "txn") extendPath(view, op.request, currentRevision, path);
+    if (op.kind === "txn") appendBranchChoices(view, op.request, currentRevision, path);
   }
 }
 
-/**
- * Checks whether the transaction can run along `path`. After this check nothing can fail, so all operations
- * are done or none. As in etcd all puts are checked before any range, which decides the error of a
- * transaction with two faults.
- */
+/** Checks whether the transaction can run with the branches in `path`. Nothing can fail after this check, which makes the transaction atomic. As in etcd, all puts are checked before any range. This order decides which error a transaction with two faults gets. */
 export function checkTxn(
   view: ReadView,
   txn: TxnRequest,
@@ -39,8 +35,8 @@ export function checkTxn(
   revisions: StoreRevisions,
   leases: LeaseTable,
 ): MvccError | undefined {
-  const check = new TxnChecker(view, path, revisions, leases);
-  return check.checkPuts(txn) ?? check.checkRanges(txn);
+  const checker = new TxnChecker(view, path, revisions, leases);
+  return checker.checkPuts(txn) ?? checker.checkRanges(txn);
 }
 
 class TxnChecker {
@@ -48,7 +44,7 @@ class TxnChecker {
   readonly #path: TxnPath;
   readonly #revisions: StoreRevisions;
   readonly #leases: LeaseTable;
-  readonly #deleted: KeyRange[] = [];
+  readonly #deletedRanges: KeyRange[] = [];
   #pathIndex = 0;
 
   constructor(view: ReadView, path: TxnPath, revisions: StoreRevisions, leases: LeaseTable) {
@@ -84,11 +80,11 @@ class TxnChecker {
   #checkPut(op: RequestOp): MvccError | undefined {
     switch (op.kind) {
       case "put":
-        return checkPutOfTxn(this.#view, op.request, this.#leases, this.#deleted);
+        return checkPutOfTxn(this.#view, op.request, this.#leases, this.#deletedRanges);
       case "delete-range":
-        this.#deleted.push(op.request);
+        this.#deletedRanges.push(op.request);
         return undefined;
-      case "none": // validation refuses it with the same error; a log entry must never crash a member
+      case "none": // validation refuses an empty operation with the same error; a log entry must never crash a member
         return { code: "key-not-found" };
       default:
         return undefined;
@@ -111,7 +107,7 @@ export function runTxn(
   if (budget === undefined) applyWritesOnly(store, executedOperations(txn, path));
   const responses =
     budget === undefined ? [] : new TxnRunner(new OperationRunner(store, budget), path).run(txn).responses;
-  // Only the outermost response has the store's revision in its header. In nested ones it is empty.
+  // Only the outermost transaction response has the store's revision in its header. Nested responses have revision 0.
   return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
 }
 
@@ -123,12 +119,12 @@ function applyWritesOnly(store: TxnStore, operations: readonly RequestOp[]): voi
 }
 
 class TxnRunner {
-  readonly #operations: OperationRunner;
+  readonly #operationRunner: OperationRunner;
   readonly #path: TxnPath;
   #pathIndex = 0;
 
   constructor(operations: OperationRunner, path: TxnPath) {
-    this.#operations = operations;
+    this.#operationRunner = operations;
     this.#path = path;
   }
 
@@ -142,11 +138,11 @@ class TxnRunner {
   #runOp(op: RequestOp): ResponseOp {
     switch (op.kind) {
       case "range":
-        return { kind: "range", response: this.#operations.range(op.request) };
+        return { kind: "range", response: this.#operationRunner.range(op.request) };
       case "put":
-        return { kind: "put", response: this.#operations.put(op.request) };
+        return { kind: "put", response: this.#operationRunner.put(op.request) };
       case "delete-range":
-        return { kind: "delete-range", response: this.#operations.deleteRange(op.request) };
+        return { kind: "delete-range", response: this.#operationRunner.deleteRange(op.request) };
       case "txn":
         return { kind: "txn", response: this.run(op.request) };
       case "none":
@@ -174,12 +170,12 @@ export function executedOperations(txn: TxnRequest, path: TxnPath): readonly Req
  * @returns The index after its last nested transaction.
  */
 function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, pathIndex: number): number {
-  let next = pathIndex + 1;
+  let nextPathIndex = pathIndex + 1;
   for (const op of takenBranch(txn, path, pathIndex)) {
-    if (op.kind === "txn") next = addOperations(operations, op.request, path, next);
+    if (op.kind === "txn") nextPathIndex = addOperations(operations, op.request, path, nextPathIndex);
     else operations.push(op);
   }
-  return next;
+  return nextPathIndex;
 }
 
 function takenBranch(txn: TxnRequest, path: TxnPath, step: number): readonly RequestOp[] {

@@ -12,10 +12,7 @@ export interface Alarm {
   readonly memberId: bigint;
 }
 
-/**
- * A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown
- * one.
- */
+/** A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown alarm type. */
 export interface AlarmRequest {
   readonly action: "activate" | "deactivate";
   readonly type: AlarmType | undefined;
@@ -34,7 +31,7 @@ export const ALARM_NAMES: Readonly<Record<AlarmType, string>> = {
 };
 
 /**
- * An unknown action means GET, and an unknown type means no type.
+ * Decodes etcd's `AlarmRequest`. An unknown action is read as GET, and an unknown alarm type as `undefined`.
  *
  * @throws {DecodeError}
  */
@@ -61,15 +58,15 @@ export function encodeAlarmRequest({ action, type, memberId }: AlarmRequest): Ui
   return etcdserverpb.AlarmRequest.encode({
     action: action === "activate" ? ACTIVATE : DEACTIVATE,
     memberID: wireId(memberId),
-    alarm: wireType(type),
+    alarm: alarmTypeToWire(type),
   }).finish();
 }
 
 export function wireAlarm({ type, memberId }: Alarm): etcdserverpb.AlarmMember.$Properties {
-  return { memberID: wireId(memberId), alarm: wireType(type) };
+  return { memberID: wireId(memberId), alarm: alarmTypeToWire(type) };
 }
 
-/** Converts alarms from their protobuf form. Those of an unknown type are left out. */
+/** Converts alarms from their protobuf form. Alarms of an unknown type are left out. */
 export function alarmsFromWire(alarms: readonly etcdserverpb.AlarmMember.$Properties[]): Alarm[] {
   return alarms.flatMap((alarm) => {
     const type = alarmTypeFromWire(alarm.alarm ?? 0);
@@ -77,12 +74,12 @@ export function alarmsFromWire(alarms: readonly etcdserverpb.AlarmMember.$Proper
   });
 }
 
-function wireType(type: AlarmType | undefined): etcdserverpb.AlarmType {
+function alarmTypeToWire(type: AlarmType | undefined): etcdserverpb.AlarmType {
   if (type === undefined) return etcdserverpb.AlarmType.NONE;
   return type === "no-space" ? etcdserverpb.AlarmType.NOSPACE : etcdserverpb.AlarmType.CORRUPT;
 }
 
-function alarmTypeFromWire(wire: number): AlarmType | undefined {
-  if (wire === etcdserverpb.AlarmType.NOSPACE) return "no-space";
-  return wire === etcdserverpb.AlarmType.CORRUPT ? "corrupt" : undefined;
+function alarmTypeFromWire(wireAlarmType: number): AlarmType | undefined {
+  if (wireAlarmType === etcdserverpb.AlarmType.NOSPACE) return "no-space";
+  return wireAlarmType === etcdserverpb.AlarmType.CORRUPT ? "corrupt" : undefined;
 }

@@ -2,13 +2,13 @@ import { assertNever } from "@quorate/base";
 import { DecodeError } from "../encoding/errors";
 import { decodeMessage, quorate } from "../encoding/messages";
 
-const wire = quorate.api.v1;
+const apiMessages = quorate.api.v1;
 
 /** One call of a batch: its kind and its encoded etcdserverpb request. */
 export interface BatchCall {
   readonly kind: "range" | "put" | "delete-range" | "txn" | "compact";
   readonly bytes: Uint8Array;
-  /** The W3C trace context of this call, if it isn't that of the message. */
+  /** The W3C trace context of this call, if it differs from the trace context of the whole batch message. */
   readonly traceparent?: string | undefined;
 }
 
@@ -25,21 +25,21 @@ export type BatchCallResult =
       readonly unknownOutcome: boolean;
       /** The name of the failure, such as "no-space". */
       readonly name?: string | undefined;
-      /** Its fields as JSON, if it has any. */
+      /** The failure's additional fields as JSON, if it has any. */
       readonly details?: string | undefined;
     };
 
 export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
-  return wire.BatchRequest.encode({ calls: calls.map(tracedWireCall) }).finish();
+  return apiMessages.BatchRequest.encode({ calls: calls.map(callWithTraceToWire) }).finish();
 }
 
 /**
- * The requests are views into `bytes`.
+ * Decodes a batch of calls. The bytes of each call's request are a view into `bytes`.
  *
  * @throws {DecodeError}
  */
 export function decodeBatchRequest(bytes: Uint8Array): BatchCall[] {
-  return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) =>
+  return decodeMessage("BatchRequest", apiMessages.BatchRequest, bytes).calls.map((call) =>
     call.traceparent
       ? Object.assign(callFromWire(call), { traceparent: call.traceparent })
       : callFromWire(call),
@@ -57,7 +57,7 @@ function callFromWire(call: quorate.api.v1.Call.$Properties): BatchCall {
 
 /** Encodes one result for each call, in the order of the calls. */
 export function encodeBatchResponse(responses: readonly BatchCallResult[]): Uint8Array {
-  return wire.BatchResponse.encode({
+  return apiMessages.BatchResponse.encode({
     answers: responses.map((response) =>
       response.ok
         ? { ok: response.bytes }
@@ -79,12 +79,12 @@ export function encodeBatchResponse(responses: readonly BatchCallResult[]): Uint
  * concatenated, so a large response needs no copy.
  */
 export function encodeBatchEntryHead(responseBytes: number): Uint8Array {
-  const ok = firstFieldHead(responseBytes);
-  return Uint8Array.from([...firstFieldHead(ok.length + responseBytes), ...ok]);
+  const okFieldHead = encodeFieldOneHead(responseBytes);
+  return Uint8Array.from([...encodeFieldOneHead(okFieldHead.length + responseBytes), ...okFieldHead]);
 }
 
-/** The tag and the length of a field with the number 1, such as `answers` and `ok`. */
-function firstFieldHead(length: number): number[] {
+/** Encodes the protobuf tag and length of a length-delimited field with the number 1, such as `answers` and `ok`. */
+function encodeFieldOneHead(length: number): number[] {
   const head = [0x0a];
   let remaining = length;
   for (; remaining > 0x7f; remaining >>>= 7) head.push((remaining & 0x7f) | 0x80);
@@ -92,12 +92,12 @@ function firstFieldHead(length: number): number[] {
 }
 
 /**
- * The responses are views into `bytes`.
+ * Decodes the results of a batch of calls. The bytes of each response are a view into `bytes`.
  *
  * @throws {DecodeError}
  */
 export function decodeBatchResponse(bytes: Uint8Array): BatchCallResult[] {
-  return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((response) => {
+  return decodeMessage("BatchResponse", apiMessages.BatchResponse, bytes).answers.map((response) => {
     if (response.ok) return { ok: true, bytes: response.ok };
     if (response.error) {
       const { code, message, unknownOutcome, name, details } = response.error;
@@ -114,12 +114,12 @@ export function decodeBatchResponse(bytes: Uint8Array): BatchCallResult[] {
   });
 }
 
-function tracedWireCall(call: BatchCall): quorate.api.v1.Call.$Properties {
+function callWithTraceToWire(call: BatchCall): quorate.api.v1.Call.$Properties {
   const { traceparent } = call;
-  return traceparent === undefined ? wireCall(call) : Object.assign(wireCall(call), { traceparent });
+  return traceparent === undefined ? callToWire(call) : Object.assign(callToWire(call), { traceparent });
 }
 
-function wireCall({ kind, bytes }: BatchCall): quorate.api.v1.Call.$Properties {
+function callToWire({ kind, bytes }: BatchCall): quorate.api.v1.Call.$Properties {
   switch (kind) {
     case "range":
       return { range: bytes };

@@ -13,37 +13,34 @@ export interface OfferRequest {
   readonly isLeaving: boolean;
 }
 
-/** The most jobs that a worker asks for at once. */
+/** The maximum number of jobs that a queue worker asks the leader to offer it in one request. */
 export const OFFERED_JOBS_MAX = 128;
 
-/** The tag of field 1001. */
+/** The protobuf tag of field 1001, which marks a range request as a queue worker's request for job offers. */
 const OFFER_FIELD_TAG = Uint8Array.of(0xca, 0x3e);
 
-export function withOfferRequest(range: Uint8Array, offer: OfferRequest): Uint8Array {
-  return Buffer.concat([OfferMark.encode({ offer }).finish(), range]);
+export function withOfferRequest(encodedRange: Uint8Array, offer: OfferRequest): Uint8Array {
+  return Buffer.concat([OfferMark.encode({ offer }).finish(), encodedRange]);
 }
 
-export function hasOfferRequest(range: Uint8Array): boolean {
-  return range[0] === OFFER_FIELD_TAG[0] && range[1] === OFFER_FIELD_TAG[1];
+export function hasOfferRequest(encodedRange: Uint8Array): boolean {
+  return encodedRange[0] === OFFER_FIELD_TAG[0] && encodedRange[1] === OFFER_FIELD_TAG[1];
 }
 
-/**
- * Returns whether a range is a request for offers that is short enough to be served as one. Such requests
- * share batches, so a long range would delay those of other workers.
- */
+/** Returns whether a range request is a queue worker's request for job offers, and is small enough to be served as such. These requests share batches, so a long range would delay the requests of other workers. */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }
 
 /**
- * Decodes the request for offers in a range request. Returns `undefined` for an ordinary range.
+ * Decodes a queue worker's request for job offers from an encoded range request. Returns `undefined` for an ordinary range request.
  *
  * @throws {DecodeError}
  */
-export function decodeOfferRequest(range: Uint8Array): OfferRequest | undefined {
-  if (!hasOfferRequest(range)) return undefined;
-  const { offer } = decodeMessage("OfferMark", OfferMark, range);
+export function decodeOfferRequest(encodedRange: Uint8Array): OfferRequest | undefined {
+  if (!hasOfferRequest(encodedRange)) return undefined;
+  const { offer } = decodeMessage("OfferMark", OfferMark, encodedRange);
   return {
     worker: offer?.worker ?? "",
     fromFront: offer?.fromFront ?? false,

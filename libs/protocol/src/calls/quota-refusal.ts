@@ -31,11 +31,11 @@ export const QUOTA_UNITS = {
  * Formats the error for an exceeded rate limit or watcher limit. `quotaErrorText` formats those for the
  * limits that members enforce.
  */
-export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
+export function quotaRefusalText(refusal: QuotaRefusal, requestedAmount = 1): string {
   const { use, retryMs } = refusal;
-  const addition = added > 1 ? `; the request would add ${added}` : "";
+  const additionText = requestedAmount > 1 ? `; the request would add ${requestedAmount}` : "";
   const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
-  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${addition}. ${advice}`;
+  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${additionText}. ${advice}`;
 }
 
 /**
@@ -56,28 +56,28 @@ interface QuotaDetails {
   readonly retryMs?: number | undefined;
 }
 
-/** Returns the fields of a refusal as JSON. It is ASCII, because it travels in headers. */
+/** Encodes the fields of a quota error as JSON. Non-ASCII characters are escaped, because the text is sent in headers. */
 export function quotaDetails({ prefix, user, name, limit, use, retryMs }: QuotaRefusal): string {
   const subject = user === "" ? { prefix: Buffer.from(prefix).toString("base64") } : { user };
   const details: QuotaDetails = { ...subject, resource: name, limit, used: use, retryMs };
   return JSON.stringify(details).replace(
     /[^ -~]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    (codeUnit) => `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
 
 /**
- * Reads {@link quotaDetails}.
+ * Parses the JSON that {@link quotaDetails} produces.
  *
- * @returns `undefined` if there are none, or they can't be read.
+ * @returns `undefined` if the details are missing or malformed.
  */
 export function parseQuotaDetails(details: string | undefined): QuotaRefusal | undefined {
   if (details === undefined || details === "") return undefined;
   try {
     const { prefix = "", user = "", resource, limit, used, retryMs } = JSON.parse(details) as QuotaDetails;
     if (!Number.isFinite(limit) || !Number.isFinite(used)) return undefined;
-    const bytes = new Uint8Array(Buffer.from(prefix, "base64"));
-    return { prefix: bytes, user, name: resource, limit, use: used, retryMs };
+    const prefixBytes = new Uint8Array(Buffer.from(prefix, "base64"));
+    return { prefix: prefixBytes, user, name: resource, limit, use: used, retryMs };
   } catch {
     return undefined;
   }
@@ -88,9 +88,9 @@ export function parseQuotaDetails(details: string | undefined): QuotaRefusal | u
  * headers.
  */
 export function quotaSubjectText({ prefix, user }: QuotaSubject): string {
-  const name = binaryString(user === "" ? prefix : utf8(user)).replace(
+  const escapedName = binaryString(user === "" ? prefix : utf8(user)).replace(
     /[^ -~]|["\\]/g,
     (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`,
   );
-  return `${user === "" ? "prefix" : "user"} "${name}"`;
+  return `${user === "" ? "prefix" : "user"} "${escapedName}"`;
 }

@@ -4,7 +4,7 @@ import { DecodeError } from "../encoding/errors";
 import { saturatingNumber, type WireInt64 } from "../encoding/int64";
 import { etcdserverpb, BYTES, tag, VARINT } from "../encoding/messages";
 
-/** The parts of an encoded `RangeResponse`. A stream can send its keys on without decoding them. */
+/** The parts of an encoded `RangeResponse`, split so that a stream can forward the key-values without decoding them. */
 export interface RangePage {
   /** The encoded `kvs` fields, as a view into the response. */
   readonly kvs: Uint8Array;
@@ -17,10 +17,10 @@ export interface RangePage {
   readonly header: Uint8Array;
 }
 
-const HEADER = tag(1, BYTES);
-const KVS = tag(2, BYTES);
-const MORE = tag(3, VARINT);
-const COUNT = tag(4, VARINT);
+const HEADER_TAG = tag(1, BYTES);
+const KVS_TAG = tag(2, BYTES);
+const MORE_TAG = tag(3, VARINT);
+const COUNT_TAG = tag(4, VARINT);
 
 /**
  * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order
@@ -39,27 +39,27 @@ export function splitRangeResponse(response: Uint8Array): RangePage {
 function readRangeFields(response: Uint8Array): RangePage {
   const reader = Reader.create(response);
   let header = response.subarray(0, 0);
-  let start = 0;
-  let end = 0;
-  let keys = 0;
+  let kvsStart = 0;
+  let kvsEnd = 0;
+  let keyCount = 0;
   let count = 0;
   let more = false;
   while (reader.pos < reader.len) {
     const fieldStart = reader.pos;
     const fieldTag = reader.uint32();
-    if (fieldTag === KVS) {
-      if (keys === 0) start = fieldStart;
+    if (fieldTag === KVS_TAG) {
+      if (keyCount === 0) kvsStart = fieldStart;
       reader.skipType(BYTES);
-      end = reader.pos;
-      keys += 1;
-    } else if (fieldTag === HEADER) header = reader.bytes();
-    else if (fieldTag === MORE) more = reader.bool();
-    else if (fieldTag === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
+      kvsEnd = reader.pos;
+      keyCount += 1;
+    } else if (fieldTag === HEADER_TAG) header = reader.bytes();
+    else if (fieldTag === MORE_TAG) more = reader.bool();
+    else if (fieldTag === COUNT_TAG) count = saturatingNumber(reader.int64() as WireInt64);
     else reader.skipType(fieldTag & 7);
   }
   return {
-    kvs: response.subarray(start, end),
-    keys,
+    kvs: response.subarray(kvsStart, kvsEnd),
+    keys: keyCount,
     more,
     count,
     revision: saturatingNumber(etcdserverpb.ResponseHeader.decode(header).revision),
@@ -67,7 +67,7 @@ function readRangeFields(response: Uint8Array): RangePage {
   };
 }
 
-/** The fields of a range that are known only after its last part. */
+/** The fields of a range response that are known only after the range's last page has been read. */
 export interface RangeEnd {
   /** An encoded `ResponseHeader`. */
   readonly header: Uint8Array;
@@ -75,7 +75,7 @@ export interface RangeEnd {
   readonly count: number;
 }
 
-/** Encodes the start of a `RangeStreamResponse`. Encoded `kvs` fields of this size must follow. */
+/** Encodes the start of a `RangeStreamResponse`. The caller must append `kvsBytes` bytes of encoded `kvs` fields. */
 export function encodeChunkHead(kvsBytes: number, end?: RangeEnd): Uint8Array {
   const fields = end === undefined ? [] : [encodeRangeHead(end.header), encodeRangeTail(end)];
   const writer = Writer.create().uint32(tag(1, BYTES));
@@ -84,12 +84,12 @@ export function encodeChunkHead(kvsBytes: number, end?: RangeEnd): Uint8Array {
   return writer.finish();
 }
 
-/** The fields of a `RangeResponse` before its `kvs`. */
+/** Encodes the fields of a `RangeResponse` that precede its `kvs`: the header. */
 export function encodeRangeHead(header: Uint8Array): Uint8Array {
-  return Writer.create().uint32(HEADER).bytes(header).finish();
+  return Writer.create().uint32(HEADER_TAG).bytes(header).finish();
 }
 
-/** The fields of a `RangeResponse` after its `kvs`. */
+/** Encodes the fields of a `RangeResponse` that follow its `kvs`: `more` and `count`. */
 export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
   return etcdserverpb.RangeResponse.encode({ more, count }).finish();
 }
@@ -99,34 +99,31 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
  * nodes, which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
  */
 export function decodeHeaderRevision(response: Uint8Array): number {
-  if (response[0] !== HEADER) return 0;
+  if (response[0] !== HEADER_TAG) return 0;
   const reader = Reader.create(response);
   reader.uint32();
   return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
 }
 
-/**
- * The largest limit of a range that counts as short. Reading that many keys takes less time than the request
- * itself.
- */
+/** The largest `limit` at which a range request counts as short. Reading that many keys takes less time than the fixed overhead of a request. */
 const SHORT_RANGE_KEYS_MAX = 100;
 
-type RangeFilter = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
-type RangeSize = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
-  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget" | RangeFilter>>;
+type RevisionFilterField = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
+type RangeCostFields = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
+  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget" | RevisionFilterField>>;
 
 /** True if the range may read so many keys that other calls should not wait for it. */
-export function isLongRange(range: RangeSize): boolean {
+export function isLongRange(range: RangeCostFields): boolean {
   const { rangeEnd, limit, countOnly, sortOrder, sortTarget } = range;
   if (rangeEnd === undefined) return false;
   // A sorted or filtered range may read all its keys, whatever the limit.
   const isSorted = sortOrder === "descend" || (sortTarget ?? "key") !== "key";
-  const bounds = [
+  const revisionBounds = [
     range.minModRevision,
     range.maxModRevision,
     range.minCreateRevision,
     range.maxCreateRevision,
   ];
-  const isFiltered = bounds.some((bound) => bound !== undefined && bound !== 0);
+  const isFiltered = revisionBounds.some((bound) => bound !== undefined && bound !== 0);
   return countOnly || isSorted || isFiltered || limit <= 0 || limit > SHORT_RANGE_KEYS_MAX;
 }

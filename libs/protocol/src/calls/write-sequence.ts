@@ -16,19 +16,16 @@ export interface WriteSequence {
   readonly client: number;
   /** The number of this message, from 1. */
   readonly sequence: number;
-  /** The highest number of a message with a write whose outcome is unknown, or 0. */
+  /** The highest sequence number of a message that the client has given up on without learning the outcome of its writes, or 0. */
   readonly highestAbandoned: number;
   /** True if the message has several writes of one key, which must keep their order. */
   readonly repeatsKeys: boolean;
-  /** The leader's epoch, from the last rejection. It is opaque to the client. */
+  /** The epoch of the leader's table of sequence numbers, as the last rejection reported it. The value is opaque to the client. */
   readonly epoch: string;
 }
 
 export const WRITE_SEQUENCE_HEADER = "Quorate-Write";
-/**
- * A client's initial epoch. No leader has it, so the first write is rejected, and the rejection carries the
- * right one.
- */
+/** The epoch that a client sends before it knows the leader's epoch. No leader has this epoch, so the client's first write is rejected, and the rejection carries the right epoch. */
 export const NO_EPOCH = "0";
 
 const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
@@ -43,11 +40,7 @@ export function formatWriteSequence({
   return `${client} ${sequence} ${highestAbandoned} ${repeatsKeys ? 1 : 0} ${epoch}`;
 }
 
-/**
- * Parses the value of the header. Returns `undefined` if it is malformed.
- *
- * @returns `undefined` if the text is no stamp.
- */
+/** Parses the value of the `Quorate-Write` header. Returns `undefined` if it is malformed. */
 export function parseWriteSequence(text: string): WriteSequence | undefined {
   const fields = HEADER_PATTERN.exec(text);
   if (fields === null) return undefined;
@@ -62,7 +55,7 @@ export function parseWriteSequence(text: string): WriteSequence | undefined {
   };
 }
 
-/** Returns the fields of the failure `stale-write`. */
+/** Encodes the details of the failure `stale-write` as JSON: the leader's current epoch. */
 export function epochDetails(epoch: string): string {
   return JSON.stringify({ epoch });
 }

@@ -7,21 +7,17 @@ export type WireInt64 = number | Long;
 
 const TWO_TO_32 = 0x1_0000_0000;
 
-// One 64-bit cell, seen as an integer and as its two halves. Shifting bigints instead would allocate one per
-// step. The low half comes first, because all platforms of Node are little endian.
-const halves = new Int32Array(2);
-const signedCell = new BigInt64Array(halves.buffer);
-const unsignedCell = new BigUint64Array(halves.buffer);
+// One 64-bit buffer, viewed both as a bigint and as two 32-bit halves. Converting with bigint shifts instead would allocate a bigint per step. The low half comes first, because all platforms of Node are little endian.
+const int32Halves = new Int32Array(2);
+const signed64View = new BigInt64Array(int32Halves.buffer);
+const unsigned64View = new BigUint64Array(int32Halves.buffer);
 
-/**
- * Converts a signed 64-bit field to a number. Larger values become the nearest safe integer. This keeps their
- * order relative to all values that can occur, which matters because clients may send any int64.
- */
+/** Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any int64, and clamping keeps such a value's order relative to all values that the store can have. */
 export function saturatingNumber(value: WireInt64): number {
-  if (typeof value === "number") return clamp(value);
+  if (typeof value === "number") return clampToSafeInteger(value);
   const { high, low } = value;
   if (high === 0) return low >>> 0;
-  return clamp(high * TWO_TO_32 + (low >>> 0));
+  return clampToSafeInteger(high * TWO_TO_32 + (low >>> 0));
 }
 
 /**
@@ -45,28 +41,28 @@ export function revisionOf(value: WireInt64 | null | undefined): Revision {
 /** Converts an unsigned 64-bit id (of a cluster or member) to a bigint from 0 to 2^64-1. */
 export function unsignedId(value: WireInt64): bigint {
   if (typeof value === "number") return BigInt(value);
-  halves[0] = value.low;
-  halves[1] = value.high;
-  return unsignedCell[0]!;
+  int32Halves[0] = value.low;
+  int32Halves[1] = value.high;
+  return unsigned64View[0]!;
 }
 
 /** Converts a signed 64-bit id (of a lease) to a bigint. */
 export function signedId(value: WireInt64): bigint {
   if (typeof value === "number") return BigInt(value);
   if (value.low === 0 && value.high === 0) return 0n;
-  halves[0] = value.low;
-  halves[1] = value.high;
-  return signedCell[0]!;
+  int32Halves[0] = value.low;
+  int32Halves[1] = value.high;
+  return signed64View[0]!;
 }
 
 /** Converts a signed or unsigned id for protobufjs, which would write a plain bigint as 0. */
 export function wireId(id: bigint): Long {
   if (id === 0n) return Long.ZERO;
-  unsignedCell[0] = id; // keeps the low 64 bits, also of negative ids
-  return new Long(halves[0]!, halves[1]!);
+  unsigned64View[0] = id; // keeps the low 64 bits, also of negative ids
+  return new Long(int32Halves[0]!, int32Halves[1]!);
 }
 
-function clamp(value: number): number {
+function clampToSafeInteger(value: number): number {
   if (value > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;
   if (value < Number.MIN_SAFE_INTEGER) return Number.MIN_SAFE_INTEGER;
   return value;

@@ -13,14 +13,11 @@ const EMPTY = new Uint8Array(0);
  * costs one copy of its content. The length of a field must be known before its content is written.
  */
 export class PartWriter {
-  #part: Uint8Array = EMPTY;
-  #used = 0;
+  #currentPart: Uint8Array = EMPTY;
+  #usedBytes = 0;
   #fullParts: Uint8Array[] = [];
 
-  /**
-   * @param allocate Returns memory for a part. Not from a pool, because a part moves to another thread
-   *   together with its memory.
-   */
+  /** @param allocate Returns the memory for one part of the message. The memory must not come from a shared pool, because each part's buffer is transferred to another thread. */
   constructor(
     private readonly partBytes: number,
     private readonly allocate: (bytes: number) => Uint8Array = Buffer.allocUnsafeSlow,
@@ -29,27 +26,27 @@ export class PartWriter {
   /** Takes the parts that are complete. Each has its own memory. */
   takeFull(): readonly Uint8Array[] {
     if (this.#fullParts.length === 0) return [];
-    const full = this.#fullParts;
+    const fullParts = this.#fullParts;
     this.#fullParts = [];
-    return full;
+    return fullParts;
   }
 
   /** Takes the only part of a message that fills it exactly. Nothing may be written after that. */
   takeOnlyPart(): Uint8Array {
     invariant(
-      this.#used === this.partBytes && this.#fullParts.length === 0,
+      this.#usedBytes === this.partBytes && this.#fullParts.length === 0,
       "the size of a message is known",
     );
-    const part = this.#part;
-    this.#part = EMPTY;
+    const part = this.#currentPart;
+    this.#currentPart = EMPTY;
     return part;
   }
 
   /** Takes the last part, which may be empty. Nothing may be written after that. */
   takeLast(): Uint8Array {
-    const last = copyBytes(this.#part.subarray(0, this.#used));
-    this.#part = EMPTY;
-    return last;
+    const lastPart = copyBytes(this.#currentPart.subarray(0, this.#usedBytes));
+    this.#currentPart = EMPTY;
+    return lastPart;
   }
 
   /** Writes a field with a whole number. 0 is omitted, as proto3 requires. */
@@ -76,7 +73,7 @@ export class PartWriter {
   /** Writes a repeated `uint32` field. */
   packed(field: number, values: readonly number[]): void {
     if (values.length === 0) return;
-    this.begin(field, varintsSize(values));
+    this.begin(field, totalVarintSize(values));
     for (const value of values) this.#varint(value, 0);
   }
 
@@ -85,29 +82,29 @@ export class PartWriter {
     this.raw(value);
   }
 
-  /** Like `bytes`, for a part of a buffer. An empty field is omitted. */
+  /** Writes a bytes field like `bytes`, from a slice of `source`. An empty field is omitted. */
   bytesSlice(field: number, source: Buffer, start: number, length: number): void {
     if (length === 0) return;
     this.begin(field, length);
-    if (length > this.#part.length - this.#used) return this.raw(source.subarray(start, start + length));
-    this.#used += source.copy(this.#part, this.#used, start, start + length);
+    if (length > this.#currentPart.length - this.#usedBytes) return this.raw(source.subarray(start, start + length));
+    this.#usedBytes += source.copy(this.#currentPart, this.#usedBytes, start, start + length);
   }
 
   /** Writes bytes that are already encoded. */
   raw(value: Uint8Array): void {
-    if (value.length <= this.#part.length - this.#used) {
-      this.#part.set(value, this.#used);
-      this.#used += value.length;
+    if (value.length <= this.#currentPart.length - this.#usedBytes) {
+      this.#currentPart.set(value, this.#usedBytes);
+      this.#usedBytes += value.length;
       return;
     }
     for (let offset = 0; offset < value.length;) {
       this.#ensureSpace();
-      const length = Math.min(value.length - offset, this.partBytes - this.#used);
-      this.#part.set(
+      const length = Math.min(value.length - offset, this.partBytes - this.#usedBytes);
+      this.#currentPart.set(
         offset === 0 && length === value.length ? value : value.subarray(offset, offset + length),
-        this.#used,
+        this.#usedBytes,
       );
-      this.#used += length;
+      this.#usedBytes += length;
       offset += length;
     }
   }
@@ -131,15 +128,15 @@ export class PartWriter {
   }
 
   #byte(value: number): void {
-    if (this.#used === this.#part.length) this.#ensureSpace();
-    this.#part[this.#used++] = value;
+    if (this.#usedBytes === this.#currentPart.length) this.#ensureSpace();
+    this.#currentPart[this.#usedBytes++] = value;
   }
 
   #ensureSpace(): void {
-    if (this.#used < this.#part.length) return;
-    if (this.#used > 0) this.#fullParts.push(this.#part);
-    this.#part = this.allocate(this.partBytes);
-    this.#used = 0;
+    if (this.#usedBytes < this.#currentPart.length) return;
+    if (this.#usedBytes > 0) this.#fullParts.push(this.#currentPart);
+    this.#currentPart = this.allocate(this.partBytes);
+    this.#usedBytes = 0;
   }
 }
 
@@ -164,7 +161,7 @@ export const FIXED_ID_SIZE = 9;
 
 /** The size of a field that {@link PartWriter.packed} writes. */
 export function packedSize(values: readonly number[]): number {
-  return values.length === 0 ? 0 : fieldSize(varintsSize(values));
+  return values.length === 0 ? 0 : fieldSize(totalVarintSize(values));
 }
 
 /** The size of a repeated `bytes` field. */
@@ -174,7 +171,7 @@ export function repeatedSize(values: readonly Uint8Array[]): number {
   return size;
 }
 
-function varintsSize(values: readonly number[]): number {
+function totalVarintSize(values: readonly number[]): number {
   let size = 0;
   for (const value of values) size += varintSize(value, 0);
   return size;

@@ -6,11 +6,7 @@ const EMPTY = new Uint8Array(0);
 
 let spareBuffer: Uint8Array | undefined;
 
-/**
- * A writer that reuses the buffer of the last one. The original writer starts with 128 bytes and doubles
- * them, copying everything each time. A batch of 300 KB left 1.5 MB of garbage, and collecting it took a
- * seventh of a leader's time.
- */
+/** A protobuf writer that reuses the buffer of the previous writer. The default writer of protobufjs starts with 128 bytes and doubles its buffer, copying everything each time. With that writer, a batch of 300 KB leaves 1.5 MB of garbage, and collecting the garbage takes a seventh of a leader's time. */
 export class RecycledWriter extends BufferWriter {
   constructor() {
     super();
@@ -19,20 +15,17 @@ export class RecycledWriter extends BufferWriter {
     spareBuffer = undefined; // another writer may start before this one finishes
   }
 
-  /**
-   * protobufjs calls this before it writes `bytes` more. Its own version computes a negative size from 1 GiB
-   * on.
-   */
+  /** Grows the buffer if needed. protobufjs calls this before it writes `bytes` more. It is overridden because the original method computes a negative size for buffers of 1 GiB or more. */
   _reserve(bytes: number): void {
-    const needed = this.pos + bytes;
-    if (needed <= this.buf.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.buf.length * 2));
-    grown.set(this.buf.subarray(0, this.pos));
-    this.buf = grown;
+    const requiredBytes = this.pos + bytes;
+    if (requiredBytes <= this.buf.length) return;
+    const largerBuffer = Buffer.allocUnsafe(Math.max(requiredBytes, this.buf.length * 2));
+    largerBuffer.set(this.buf.subarray(0, this.pos));
+    this.buf = largerBuffer;
     this.view = null;
   }
 
-  /** Returns a copy. The writer can't be used afterwards. */
+  /** Returns a copy of the encoded message. The writer can't be used afterwards. */
   override finish(): Uint8Array {
     const bytes = super.finish();
     this.#release();

@@ -4,8 +4,8 @@ import { etcdserverpb } from "../encoding/messages";
 
 const { CompareTarget } = etcdserverpb.Compare;
 
-/** The target that belongs to each member of the oneof. */
-const TARGETS: Readonly<Record<string, keyof typeof CompareTarget>> = {
+/** Maps each operand field of a transaction compare's `oneof` to the compare target that it belongs to. */
+const TARGETS_BY_OPERAND_FIELD: Readonly<Record<string, keyof typeof CompareTarget>> = {
   version: "VERSION",
   create_revision: "CREATE",
   mod_revision: "MOD",
@@ -14,21 +14,20 @@ const TARGETS: Readonly<Record<string, keyof typeof CompareTarget>> = {
 };
 
 /**
- * Sets the target of a compare that only has a value. Without it, etcd takes `mod_revision: 5` for "the
- * version is 0", which is true for a key that doesn't exist.
+ * Infers the `target` of a transaction compare that has an operand but no target. Otherwise the target would default to VERSION, as in etcd, and `mod_revision: 5` would mean "the version is 0", which is true for a missing key.
  *
  * @param compare The fields that are given, by their names in the proto.
- * @param path The compare in the request.
- * @throws {JsonMappingError} The value is one for another target.
+ * @param path The JSON path of the compare in the request.
+ * @throws {JsonMappingError} The operand belongs to another target than the one that is given.
  */
 export function completeCompare(compare: Record<string, unknown>, path: string): void {
-  const member = Object.keys(TARGETS).find((name) => Object.hasOwn(compare, name));
-  if (member === undefined) return;
-  const target = TARGETS[member]!;
+  const operandField = Object.keys(TARGETS_BY_OPERAND_FIELD).find((name) => Object.hasOwn(compare, name));
+  if (operandField === undefined) return;
+  const target = TARGETS_BY_OPERAND_FIELD[operandField]!;
   compare["target"] ??= CompareTarget[target];
-  // etcd compares another target with 0. If that is what the caller gave, the result is right.
-  if (compare["target"] !== CompareTarget[target] && !isZero(compare[member]))
-    throw new JsonMappingError(path, `${member} needs the target ${target}, or none`);
+  // If the operand field doesn't match the target, etcd compares the target with 0. That is harmless if the given operand is 0 too.
+  if (compare["target"] !== CompareTarget[target] && !isZero(compare[operandField]))
+    throw new JsonMappingError(path, `${operandField} needs the target ${target}, or none`);
 }
 
 function isZero(value: unknown): boolean {

@@ -4,10 +4,7 @@ import { findMessageType } from "./json-schema";
 import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
 import { decodeMessage } from "../encoding/messages";
 
-/**
- * The amount of encoded bytes that are converted at once, which takes a fraction of a millisecond. A single
- * larger value can't be divided.
- */
+/** How many bytes of protobuf are converted to JSON at once. This amount takes a fraction of a millisecond. A single larger value is converted whole. */
 const CHUNK_BYTES = 64 * 1024;
 
 const LENGTH_DELIMITED = 2;
@@ -32,12 +29,12 @@ export function* jsonChunks(
   }
 }
 
-/** Adjacent occurrences of one field. */
+/** A run of adjacent occurrences of one field in an encoded protobuf message. */
 interface FieldRun {
   readonly field: Field | undefined;
   readonly start: number;
   readonly end: number;
-  /** The position of the last occurrence's content, if it has a length. */
+  /** The offset at which the content of the run's first occurrence starts, after the tag and length of a length-delimited field. */
   readonly contentStart: number;
   readonly isSingleOccurrence: boolean;
 }
@@ -52,34 +49,33 @@ function* messageChunks(
     return;
   }
   let separator = "{";
-  let openList: Field | undefined;
+  let openListField: Field | undefined;
   for (const run of fieldRuns(type, bytes)) {
     const { field } = run;
     if (field === undefined) continue; // a field of a newer version
-    if (openList !== undefined && openList !== field) {
+    if (openListField !== undefined && openListField !== field) {
       yield Buffer.from("]");
-      openList = undefined;
+      openListField = undefined;
     }
     const isLarge = run.end - run.contentStart > CHUNK_BYTES && run.isSingleOccurrence;
     if (isLarge && field.resolvedType !== null) {
-      const name =
-        openList === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
-      yield Buffer.from(name);
+      const openingText =
+        openListField === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
+      yield Buffer.from(openingText);
       yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.contentStart, run.end), options);
     } else {
-      // Converts a message that has only this field, and then removes the surrounding braces, or brackets for
-      // a list.
+      // Convert a message that has only this field to JSON. Then strip the outer braces, and for a list also the closing bracket.
       const text = JSON.stringify(decodeToJson(type, bytes.subarray(run.start, run.end), options));
       if (text === "{}") continue;
-      const inner = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
+      const fieldJson = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
       yield Buffer.from(
-        openList === field ? `,${inner.slice(JSON.stringify(field.name).length + 2)}` : separator + inner,
+        openListField === field ? `,${fieldJson.slice(JSON.stringify(field.name).length + 2)}` : separator + fieldJson,
       );
     }
-    if (field.repeated) openList = field;
+    if (field.repeated) openListField = field;
     separator = ",";
   }
-  yield Buffer.from(`${openList === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
+  yield Buffer.from(`${openListField === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
 }
 
 function decodeToJson(
@@ -90,7 +86,7 @@ function decodeToJson(
   return decodedMessageToJson(type, decodeMessage(type.name, type, bytes), options);
 }
 
-/** Groups small occurrences of a field. A large occurrence is a run of its own. */
+/** Splits an encoded message into runs of adjacent occurrences of the same field. A run has at most `CHUNK_BYTES`, unless it is a single larger occurrence. */
 function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
   const reader = Reader.create(bytes);
   let run: FieldRun | undefined;

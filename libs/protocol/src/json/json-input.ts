@@ -12,11 +12,7 @@ import Long from "long";
 type MessageObject = Record<string, unknown>;
 
 export interface JsonInputOptions {
-  /**
-   * True: mistakes that etcd ignores are refused, because they change what a request does. These are unknown
-   * fields, plain text in place of base64 as far as it can be told, and a compare whose value doesn't belong
-   * to its target. A compare without a target gets the one of its value.
-   */
+  /** If true, three mistakes that etcd ignores are refused, because they change what a request does: an unknown field, plain text in place of base64 (as far as that is detectable), and a compare whose operand doesn't belong to its target. Also, a compare without a target gets the target that matches its operand. */
   readonly strict?: boolean;
   /** True: bytes are given as text, or as `{"base64":"AAE="}`. */
   readonly text?: boolean;
@@ -30,7 +26,7 @@ interface JsonLocation {
 }
 
 /**
- * Converts `json` to a message object that reflection can encode.
+ * Converts `json` to a message object that protobufjs's reflection API can encode.
  *
  * @throws {JsonMappingError}
  */
@@ -42,22 +38,22 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
   const { options, path, depth } = location;
   const { strict } = options;
   if (typeof json !== "object" || json === null || Array.isArray(json))
-    throw mismatch(path, "an object", json);
+    throw typeMismatchError(path, "an object", json);
   if (depth > NESTING_MAX) throw new JsonMappingError(path, `nested more than ${NESTING_MAX} deep`);
   const fields = inputFieldsOf(type);
   const message: MessageObject = {};
-  const oneofs = new Set<object>();
+  const seenOneofs = new Set<object>();
   for (const [name, value] of unwrapOneofs(type, json)) {
     const field = fields.get(name);
-    if (field === undefined && strict === true) throw unknownField(type, name, path);
+    if (field === undefined && strict === true) throw unknownFieldError(type, name, path);
     if (field === undefined || value === null) continue;
     const fieldPath = joinPath(path, name);
     if (Object.hasOwn(message, field.name)) throw new JsonMappingError(fieldPath, "given twice");
     if (isOneofMember(field)) {
-      if (oneofs.has(field.partOf!)) {
+      if (seenOneofs.has(field.partOf!)) {
         throw new JsonMappingError(fieldPath, `another member of ${field.partOf!.name} is given too`);
       }
-      oneofs.add(field.partOf!);
+      seenOneofs.add(field.partOf!);
     }
     const fieldLocation: JsonLocation = { options, path: fieldPath, depth };
     const fieldValue = field.repeated
@@ -78,11 +74,11 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
  * `{"Request":{"request_put":{}}}`.
  */
 function unwrapOneofs(type: Type, json: { [name: string]: JsonValue }): [string, JsonValue][] {
-  const oneofs = goOneofsOf(type);
-  if (oneofs.size === 0) return Object.entries(json);
+  const goOneofNames = goOneofsOf(type);
+  if (goOneofNames.size === 0) return Object.entries(json);
   return Object.entries(json).flatMap(([name, value]): [string, JsonValue][] => {
-    const isOneof = oneofs.has(name) && typeof value === "object" && value !== null;
-    return isOneof ? Object.entries(value) : [[name, value]];
+    const isOneofWrapper = goOneofNames.has(name) && typeof value === "object" && value !== null;
+    return isOneofWrapper ? Object.entries(value) : [[name, value]];
   });
 }
 
@@ -90,20 +86,20 @@ function joinPath(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
 }
 
-/** @param path The message that has the field. */
-function unknownField(type: Type, name: string, path: string): JsonMappingError {
+/** Creates the error for an unknown field, with a hint at the field that was probably meant. `path` is the JSON path of the enclosing message. */
+function unknownFieldError(type: Type, name: string, path: string): JsonMappingError {
   const fieldNames = type.fieldsArray.map((field) => field.name);
-  const nearest = nearestName(name, fieldNames);
+  const suggestedName = nearestName(name, fieldNames);
   const hint =
-    nearest === undefined
+    suggestedName === undefined
       ? `${type.name} has ${fieldNames.join(", ") || "no fields"}`
-      : `did you mean ${nearest}?`;
+      : `did you mean ${suggestedName}?`;
   return new JsonMappingError(joinPath(path, truncate(name)), `unknown field; ${hint}`);
 }
 
 function readList(field: Field, json: JsonValue, location: JsonLocation): unknown[] {
   const { options, path, depth } = location;
-  if (!Array.isArray(json)) throw mismatch(path, "an array", json);
+  if (!Array.isArray(json)) throw typeMismatchError(path, "an array", json);
   return json.map((item, index) => readValue(field, item, { options, path: `${path}[${index}]`, depth }));
 }
 
@@ -116,10 +112,10 @@ function readValue(field: Field, json: JsonValue, location: JsonLocation): unkno
     case "bytes":
       return options.text === true ? readText(json, path) : readBytes(json, path, options.strict === true);
     case "string":
-      if (typeof json !== "string") throw mismatch(path, "a string", json);
+      if (typeof json !== "string") throw typeMismatchError(path, "a string", json);
       return json;
     case "bool":
-      if (typeof json !== "boolean") throw mismatch(path, "true or false", json);
+      if (typeof json !== "boolean") throw typeMismatchError(path, "true or false", json);
       return json;
     case "int64":
       return readInteger(json, path, -(2n ** 63n), 2n ** 63n - 1n);
@@ -139,83 +135,79 @@ function readValue(field: Field, json: JsonValue, location: JsonLocation): unkno
 function readEnum(type: Enum, json: JsonValue, path: string): number {
   if (typeof json === "string") {
     const number = Object.hasOwn(type.values, json) ? type.values[json] : undefined;
-    if (number === undefined) throw mismatch(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+    if (number === undefined) throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
     return number;
   }
   // Unknown enum numbers are passed on. The service refuses them, as it does for gRPC clients.
-  if (typeof json !== "number") throw mismatch(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+  if (typeof json !== "number") throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
   return readInteger(json, path, -(2n ** 31n), 2n ** 31n - 1n).toNumber();
 }
 
-/** Returns a Long with the right 64 bits. Its signedness doesn't matter for encoding. */
-function readInteger(json: JsonValue, path: string, low: bigint, high: bigint): Long {
+/** Reads an integer between `min` and `max`, and returns it as a `Long` with the right 64 bits. The `Long`'s signedness doesn't matter for encoding. */
+function readInteger(json: JsonValue, path: string, min: bigint, max: bigint): Long {
   const value = parseInteger(json);
-  if (value === undefined) throw mismatch(path, "an integer, as a number or a string", json);
-  if (value < low || value > high) throw mismatch(path, `an integer from ${low} to ${high}`, json);
+  if (value === undefined) throw typeMismatchError(path, "an integer, as a number or a string", json);
+  if (value < min || value > max) throw typeMismatchError(path, `an integer from ${min} to ${max}`, json);
   return wireId(value);
 }
 
 function parseInteger(json: JsonValue): bigint | undefined {
   if (typeof json === "bigint") return json;
-  // A larger number has already lost digits.
+  // A number beyond the safe integers has already lost precision, so it is refused.
   if (typeof json === "number") return Number.isSafeInteger(json) ? BigInt(json) : undefined;
-  if (typeof json !== "string" || !NUMBER.test(json)) return undefined;
+  if (typeof json !== "string" || !JSON_NUMBER_PATTERN.test(json)) return undefined;
   return /^-?\d{1,20}$/.test(json) ? BigInt(json) : parseInteger(Number(json));
 }
 
 /** A number as JSON writes it. */
-const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+const JSON_NUMBER_PATTERN = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
 
 function readText(json: JsonValue, path: string): Uint8Array {
   if (typeof json === "string") {
-    if (/\p{Surrogate}/u.test(json)) throw mismatch(path, "text without single surrogates", json);
+    if (/\p{Surrogate}/u.test(json)) throw typeMismatchError(path, "text without single surrogates", json);
     return utf8(json);
   }
-  const names = typeof json === "object" && json !== null ? Object.keys(json) : [];
-  if (names.length !== 1 || names[0] !== "base64") throw mismatch(path, 'text or {"base64":"…"}', json);
+  const propertyNames = typeof json === "object" && json !== null ? Object.keys(json) : [];
+  if (propertyNames.length !== 1 || propertyNames[0] !== "base64") throw typeMismatchError(path, 'text or {"base64":"…"}', json);
   return readBytes((json as { readonly base64: JsonValue }).base64, `${path}.base64`, true);
 }
 
 /** Accepts base64 in both alphabets, with or without padding. Line breaks are ignored, as in etcd 3.4. */
 function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
-  if (typeof json !== "string") throw mismatch(path, "bytes in base64", json);
+  if (typeof json !== "string") throw typeMismatchError(path, "bytes in base64", json);
   const bytes = Buffer.from(json, "base64"); // accepts both alphabets, and skips what it can't read
-  // Most encoders write the standard form. Encoding again proves that, in a fraction of the time that the
-  // patterns below take.
+  // Fast path: most clients send standard, padded base64. Re-encoding the bytes confirms this form much faster than the regular expressions below could.
   if (bytes.toString("base64") === json) return bytes;
   const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
-  const digits = text.replace(/={1,2}$/, "");
-  const padded = digits.length !== text.length;
-  const hasValidLength = digits.length % 4 !== 1 && (!padded || text.length % 4 === 0);
-  if (!hasValidLength || !(/^[A-Za-z0-9+/]*$/.test(digits) || /^[A-Za-z0-9_-]*$/.test(digits))) {
-    throw notBase64(path, json);
+  const base64Digits = text.replace(/={1,2}$/, "");
+  const isPadded = base64Digits.length !== text.length;
+  const hasValidLength = base64Digits.length % 4 !== 1 && (!isPadded || text.length % 4 === 0);
+  if (!hasValidLength || !(/^[A-Za-z0-9+/]*$/.test(base64Digits) || /^[A-Za-z0-9_-]*$/.test(base64Digits))) {
+    throw notBase64Error(path, json);
   }
-  if (strict && !padded && digits.length % 4 !== 0 && isPlainText(digits, bytes)) throw notBase64(path, json);
+  if (strict && !isPadded && base64Digits.length % 4 !== 0 && isPlainText(base64Digits, bytes)) throw notBase64Error(path, json);
   return bytes;
 }
 
-/**
- * True if base64 without padding is more likely a word such as `foo` or `jobs/7`. An encoder sets the unused
- * bits of the last letter to 0. And bytes that are no text hardly ever become lower-case letters only.
- */
-function isPlainText(digits: string, bytes: Buffer): boolean {
-  const url = bytes.toString("base64url");
-  if (url.at(-1) !== digits.at(-1)!.replace("+", "-").replace("/", "_")) return true;
-  return !/[A-Z0-9]/.test(digits) && !isUtf8(bytes);
+/** Returns true if an unpadded base64 string is more likely plain text, such as `foo` or `jobs/7`. There are two signs. First, a real encoder sets the unused bits of the last character to 0. Second, the base64 of binary data hardly ever lacks both upper-case letters and digits. */
+function isPlainText(base64Digits: string, bytes: Buffer): boolean {
+  const reencoded = bytes.toString("base64url");
+  if (reencoded.at(-1) !== base64Digits.at(-1)!.replace("+", "-").replace("/", "_")) return true;
+  return !/[A-Z0-9]/.test(base64Digits) && !isUtf8(bytes);
 }
 
-function notBase64(path: string, text: string): JsonMappingError {
-  const shown = describe(text);
-  const encoded =
+function notBase64Error(path: string, text: string): JsonMappingError {
+  const shownInput = describeJsonValue(text);
+  const encodingHint =
     text.length > 30 ? "" : `: ${JSON.stringify(Buffer.from(text).toString("base64"))} for this text`;
-  return new JsonMappingError(path, `expected bytes in base64, given ${shown}. Encode it first${encoded}`);
+  return new JsonMappingError(path, `expected bytes in base64, given ${shownInput}. Encode it first${encodingHint}`);
 }
 
-function mismatch(path: string, expected: string, actual: JsonValue): JsonMappingError {
-  return new JsonMappingError(path, `expected ${expected}, given ${describe(actual)}`);
+function typeMismatchError(path: string, expected: string, actual: JsonValue): JsonMappingError {
+  return new JsonMappingError(path, `expected ${expected}, given ${describeJsonValue(actual)}`);
 }
 
-function describe(json: JsonValue): string {
+function describeJsonValue(json: JsonValue): string {
   if (Array.isArray(json)) return "an array";
   if (typeof json === "object") return json === null ? "null" : "an object";
   return truncate(typeof json === "string" ? JSON.stringify(json) : String(json));

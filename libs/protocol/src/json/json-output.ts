@@ -12,7 +12,7 @@ export interface JsonOutputOptions {
   readonly text?: boolean;
 }
 
-/** Converts a message that reflection has decoded to JSON. */
+/** Converts a message, decoded with protobufjs's reflection API, to JSON. */
 export function decodedMessageToJson(
   type: Type,
   message: Message,
@@ -43,7 +43,7 @@ function valueToJson(field: Field, value: unknown, options: JsonOutputOptions): 
     if (options.text !== true) return bytes.toString("base64");
     return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") };
   }
-  // The rest are scalars that JSON supports, and 64-bit integers, which become strings.
+  // The remaining values are scalars that JSON supports, and 64-bit integers, which become strings.
   return typeof value === "object" ? formatLong(value as Long) : (value as JsonValue);
 }
 
@@ -56,7 +56,7 @@ function formatLong(value: Long): string {
   return `${value.unsigned ? unsignedId(value) : signedId(value)}`;
 }
 
-/** True for an `optional` field that was sent empty. Decoding keeps no other empty values. */
+/** True for an empty bytes value. Only an `optional` field that was sent empty has one, because decoding drops other empty values. */
 function isEmptyBytes(value: unknown): boolean {
   return value instanceof Uint8Array && value.length === 0;
 }

@@ -1,24 +1,21 @@
 import { Root, Type, type Field, type INamespace } from "protobufjs/light";
 import "../encoding/messages"; // sets the nesting limit, which reflection obeys too
 
-// `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
+// This uses `require` instead of `import`, because the JSON file lies outside of `src`. Bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
-const description = require("../../gen/protocol.json") as INamespace;
+const protoDescriptor = require("../../gen/protocol.json") as INamespace;
 
 let loadedRoot: Root | undefined;
 const typesByName = new Map<string, Type>();
 const fieldsByType = new WeakMap<Type, ReadonlyMap<string, Field>>();
 const oneofsByType = new WeakMap<Type, ReadonlySet<string>>();
 
-/** Returns the reflected message type. `name` must come from a route, not from a client. */
+/** Returns the protobufjs type of a message. `name` must come from the server's route table, never from a client. */
 export function findMessageType(name: string): Type {
-  return typesByName.getOrInsertComputed(name, () => root().lookupType(name));
+  return typesByName.getOrInsertComputed(name, () => loadRoot().lookupType(name));
 }
 
-/**
- * Returns the fields of a message by each name that JSON input may use: the proto's name and lowerCamelCase.
- * Members of a oneof also have their name in Go.
- */
+/** Maps each name that JSON input may use for a field to that field. A field has its name in the proto file and in lowerCamelCase. A member of a oneof also has the name that Go's generated code uses. */
 export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
   let fields = fieldsByType.get(type);
   if (fields === undefined) {
@@ -26,7 +23,7 @@ export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
       type.fieldsArray.flatMap((field) => [
         [lowerCamelCase(field.name), field] as const,
         [field.name, field] as const,
-        ...(isOneofMember(field) ? [[goName(field.name), field] as const] : []),
+        ...(isOneofMember(field) ? [[toGoFieldName(field.name), field] as const] : []),
       ]),
     );
     fieldsByType.set(type, fields);
@@ -40,8 +37,8 @@ export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
 export function goOneofsOf(type: Type): ReadonlySet<string> {
   let names = oneofsByType.get(type);
   if (names === undefined) {
-    const declared = type.oneofsArray.filter(({ isProto3Optional }) => !isProto3Optional);
-    names = new Set(declared.map(({ name }) => goName(name)));
+    const declaredOneofs = type.oneofsArray.filter(({ isProto3Optional }) => !isProto3Optional);
+    names = new Set(declaredOneofs.map(({ name }) => toGoFieldName(name)));
     oneofsByType.set(type, names);
   }
   return names;
@@ -55,10 +52,10 @@ export function isOneofMember(field: Field): boolean {
   return field.partOf !== null && !field.partOf.isProto3Optional;
 }
 
-/** Loaded on first use, because most processes never need JSON. */
-function root(): Root {
+/** Returns the protobufjs root of all message types. The root is built on first use, because most processes never need JSON. */
+function loadRoot(): Root {
   if (loadedRoot === undefined) {
-    loadedRoot = Root.fromJSON(description);
+    loadedRoot = Root.fromJSON(protoDescriptor);
     loadedRoot.resolveAll();
   }
   return loadedRoot;
@@ -70,7 +67,7 @@ function lowerCamelCase(name: string): string {
 }
 
 /** Derives the name of a field in Go's generated structs. */
-function goName(name: string): string {
+function toGoFieldName(name: string): string {
   return lowerCamelCase(`_${name}`);
 }
 

@@ -26,12 +26,12 @@ export class TooManyEntriesError extends SyntaxError {}
  *   entries or layouts.
  */
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
-  const { hasLongNumber } = scan(text, entriesMax);
+  const { hasLongNumber } = checkJsonLimits(text, entriesMax);
   try {
-    // A reviver makes the parser ten times slower.
-    return JSON.parse(text, hasLongNumber ? keepExact : undefined) as JsonValue;
+    // Use the reviver only if the text has a long number, because a reviver makes the parser ten times slower.
+    return JSON.parse(text, hasLongNumber ? reviveLargeInteger : undefined) as JsonValue;
   } catch (error) {
-    // V8 quotes the text around the fault, which may be a password.
+    // V8's error message quotes the text around the syntax error, which may contain a password. So the quote is removed.
     throw new SyntaxError(
       (error as Error).message.replace(/, (?:\.\.\.)?".*"(?:\.\.\.)? is not valid JSON$/s, ""),
     );
@@ -74,58 +74,54 @@ export function messageToJson(
  * four.
  */
 const FIELDS_PER_ENTRY = 5;
-/**
- * The most distinct object layouts in one text. V8 creates a hidden class for each new sequence of field
- * names, which takes about fifty times the bytes of the name. So one object with many fields, or many objects
- * with different ones, cost far more than a large transaction, whose objects repeat a few layouts.
- */
+/** The maximum number of distinct object layouts (sequences of field names) in one JSON text. V8 creates a hidden class for each new layout, which takes about fifty times the bytes of the field name. So one object with many fields, or many objects with different fields, cost far more memory than a large transaction, whose objects repeat a few layouts. */
 const LAYOUTS_MAX = 16_384;
-/** The seed of the layout hashes. It is random, so that no client can choose names that collide. */
+/** The seed for hashing sequences of field names. The seed is random, so that no client can choose field names whose hashes collide. */
 const HASH_SEED = (Math.random() * 2 ** 32) | 0;
-/** The number of digits of 2^53. */
+/** The number of decimal digits of 2^53. A number with this many digits may lose precision in `JSON.parse`. */
 const LONG_NUMBER_DIGITS = 16;
 
 /**
- * Checks the limits before anything is built. It doesn't check that the text is JSON.
+ * Scans a JSON text and checks the limits on nesting, entries and object layouts, before `JSON.parse` builds any object. The scan doesn't validate the syntax.
  *
  * @throws {SyntaxError}
  */
-function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
+function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
   const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
   const openBrackets: number[] = [];
-  /** By depth: a hash of the names that the open object has had so far. */
-  const openLayouts = [HASH_SEED];
-  // A shorter text can't have enough fields to exceed the limit of layouts.
-  const layouts = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
-  let entries = 0;
-  let fields = 0;
-  let digits = 0;
+  /** For each nesting depth, a hash of the field names that the open object has had so far. */
+  const layoutHashesByDepth = [HASH_SEED];
+  // A field takes at least 4 characters, so a shorter text can't exceed `LAYOUTS_MAX`, and its layouts aren't tracked.
+  const seenLayoutHashes = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
+  let listEntryCount = 0;
+  let fieldCount = 0;
+  let consecutiveDigits = 0;
   let fieldStart = 0;
   let hasLongNumber = false;
   for (let index = 0; index < text.length; index += 1) {
-    const code = text.charCodeAt(index);
-    if (code === QUOTE) index = endOfString(text, index);
-    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) openBrackets.pop();
-    else if (code === COLON && layouts !== undefined && openBrackets.length > 0) {
-      const layout = hashOf(openLayouts[openBrackets.length]!, text, fieldStart, index);
-      openLayouts[openBrackets.length] = layout;
+    const charCode = text.charCodeAt(index);
+    if (charCode === QUOTE) index = endOfString(text, index);
+    else if (charCode === CLOSE_OBJECT || charCode === CLOSE_LIST) openBrackets.pop();
+    else if (charCode === COLON && seenLayoutHashes !== undefined && openBrackets.length > 0) {
+      const layoutHash = continueFnvHash(layoutHashesByDepth[openBrackets.length]!, text, fieldStart, index);
+      layoutHashesByDepth[openBrackets.length] = layoutHash;
       fieldStart = index;
-      if (layouts.add(layout).size > LAYOUTS_MAX)
+      if (seenLayoutHashes.add(layoutHash).size > LAYOUTS_MAX)
         throw new SyntaxError(`more than ${LAYOUTS_MAX} different sequences of field names`);
-    } else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
-      if (code !== COMMA && openBrackets.push(code) > JSON_NESTING_MAX)
+    } else if (charCode === OPEN_OBJECT || charCode === OPEN_LIST || charCode === COMMA) {
+      if (charCode !== COMMA && openBrackets.push(charCode) > JSON_NESTING_MAX)
         throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
-      if (code !== COMMA) openLayouts[openBrackets.length] = HASH_SEED;
+      if (charCode !== COMMA) layoutHashesByDepth[openBrackets.length] = HASH_SEED;
       fieldStart = index;
-      if (openBrackets.at(-1) === OPEN_LIST) entries += 1;
-      else fields += 1;
-      if (entries > entriesMax || fields > fieldsMax)
+      if (openBrackets.at(-1) === OPEN_LIST) listEntryCount += 1;
+      else fieldCount += 1;
+      if (listEntryCount > entriesMax || fieldCount > fieldsMax)
         throw new TooManyEntriesError(
           `more than ${entriesMax} entries in lists, or ${fieldsMax} fields in objects`,
         );
     }
-    digits = code >= ZERO && code <= NINE ? digits + 1 : 0;
-    hasLongNumber ||= digits === LONG_NUMBER_DIGITS;
+    consecutiveDigits = charCode >= ZERO && charCode <= NINE ? consecutiveDigits + 1 : 0;
+    hasLongNumber ||= consecutiveDigits === LONG_NUMBER_DIGITS;
   }
   return { hasLongNumber };
 }
@@ -136,15 +132,15 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
  */
 function endOfString(text: string, start: number): number {
   for (let index = text.indexOf('"', start + 1); index >= 0; index = text.indexOf('"', index + 1)) {
-    let backslashes = 0;
-    while (text.charCodeAt(index - 1 - backslashes) === BACKSLASH) backslashes += 1;
-    if (backslashes % 2 === 0) return index;
+    let backslashCount = 0;
+    while (text.charCodeAt(index - 1 - backslashCount) === BACKSLASH) backslashCount += 1;
+    if (backslashCount % 2 === 0) return index;
   }
   return text.length;
 }
 
 /** FNV-1a, continued from `hash` over a part of `text`. */
-function hashOf(hash: number, text: string, from: number, to: number): number {
+function continueFnvHash(hash: number, text: string, from: number, to: number): number {
   let result = hash;
   for (let index = from; index < to; index += 1)
     result = Math.imul(result ^ text.charCodeAt(index), 0x01000193);
@@ -167,10 +163,10 @@ const CLOSE_LIST = 0x5d;
  * (ECMAScript's "JSON.parse source text access"). Numbers with more than 20 digits fit into no field and are
  * not converted: a bigint of a million digits takes seconds.
  */
-function keepExact(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
+function reviveLargeInteger(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
   if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
-  return context?.source !== undefined && INTEGER_64.test(context.source) ? BigInt(context.source) : value;
+  return context?.source !== undefined && INTEGER_64_PATTERN.test(context.source) ? BigInt(context.source) : value;
 }
 
 /** Matches an integer with at most as many digits as a 64-bit one has. */
-const INTEGER_64 = /^-?\d{1,20}$/;
+const INTEGER_64_PATTERN = /^-?\d{1,20}$/;

@@ -1,21 +1,14 @@
 import { Reader } from "protobufjs/minimal";
 import { BYTES, NESTING_MAX } from "../encoding/messages";
 
-// An entry of a list may take two bytes in a request, and a hundred times as much once it is decoded. So
-// entries are counted first.
+// An entry of a repeated field may take two bytes in an encoded request, but a hundred times as much memory once it is decoded. So the entries are counted before a request is decoded.
 
-/**
- * The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far
- * fewer.
- */
+/** The maximum total number of entries in all repeated fields of one request. A transaction within the default of `--max-txn-ops` has far fewer. */
 export const LIST_ENTRIES_MAX = 65_536;
-/**
- * The factor by which a message with many requests may exceed the limit of one: a batch of calls, or the
- * commands of a watch stream.
- */
+/** A message that carries many requests may have this many times the list entries of a single request. Such messages are a batch of calls, and the commands of a watch stream. */
 export const BATCH_ENTRIES_FACTOR = 4;
 
-/** Returns the limit for one request, with room for a transaction whose three lists are full. */
+/** Returns the maximum number of list entries in one request. The limit allows for a transaction with `txnOpsMax` entries in each of its three lists (compare, success and failure). */
 export function listEntriesMax(txnOpsMax: number): number {
   return Math.max(LIST_ENTRIES_MAX, 3 * txnOpsMax);
 }
@@ -23,38 +16,35 @@ export function listEntriesMax(txnOpsMax: number): number {
 /** The fields of a message that are lists or contain lists, by their numbers. */
 export interface ListFields {
   [field: number]: {
-    /**
-     * How many entries each occurrence of the field counts as, or 0 if it is no list. `packed` means that one
-     * occurrence may hold many numbers.
-     */
+    /** How many list entries each occurrence of the field counts as, or 0 if the field is not repeated. "packed" means a packed repeated field, where each number counts as one entry. */
     readonly entries: number | "packed";
     readonly inner?: ListFields;
   };
 }
 
-const LIST = { entries: 1 };
-const PACKED = { entries: "packed" } as const;
-const TXN: ListFields = { 1: LIST };
-TXN[2] = TXN[3] = { entries: 1, inner: { 4: { entries: 0, inner: TXN } } };
+const REPEATED_FIELD = { entries: 1 };
+const PACKED_FIELD = { entries: "packed" } as const;
+const TXN_LIST_FIELDS: ListFields = { 1: REPEATED_FIELD };
+TXN_LIST_FIELDS[2] = TXN_LIST_FIELDS[3] = { entries: 1, inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } } };
 
 /** The requests that have lists, by their full names. A spec compares this table with the proto files. */
 export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
-  "etcdserverpb.TxnRequest": TXN,
-  "etcdserverpb.WatchRequest": { 1: { entries: 0, inner: { 5: PACKED } } },
-  "etcdserverpb.MemberAddRequest": { 1: LIST },
-  "etcdserverpb.MemberUpdateRequest": { 2: LIST },
-  "quorate.api.v1.RevisionTimesRequest": { 1: PACKED },
+  "etcdserverpb.TxnRequest": TXN_LIST_FIELDS,
+  "etcdserverpb.WatchRequest": { 1: { entries: 0, inner: { 5: PACKED_FIELD } } },
+  "etcdserverpb.MemberAddRequest": { 1: REPEATED_FIELD },
+  "etcdserverpb.MemberUpdateRequest": { 2: REPEATED_FIELD },
+  "quorate.api.v1.RevisionTimesRequest": { 1: PACKED_FIELD },
 };
 
 /**
  * The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an
  * entry of a transaction.
  */
-export const BATCH_LISTS: ListFields = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
+export const BATCH_LISTS: ListFields = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } } } };
 
 /** The list fields of both WatchOpen and WatchControl. */
 export const WATCH_COMMAND_LISTS: ListFields = {
-  4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED } } } },
+  4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED_FIELD } } } },
 };
 
 /**
@@ -62,31 +52,31 @@ export const WATCH_COMMAND_LISTS: ListFields = {
  * as it can be read.
  */
 export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: number): boolean {
-  // A message counts as at most 6 entries per byte, so a short one needs no scan.
+  // The densest case is a call in a batch, which counts as 12 entries and takes 2 bytes. So a message has at most 6 entries per byte, and a short message needs no scan.
   if (message.length * 6 <= max) return false;
   const reader = Reader.create(message);
-  let entries = 0;
-  const count = (fields: ListFields, end: number, depth: number): void => {
-    while (reader.pos < end && entries <= max) {
+  let entryCount = 0;
+  const countEntries = (fields: ListFields, end: number, depth: number): void => {
+    while (reader.pos < end && entryCount <= max) {
       const tag = reader.uint32();
       const field = fields[tag >>> 3];
       if (field === undefined || (tag & 7) !== BYTES) {
-        if (field?.entries === "packed") entries += 1;
+        if (field?.entries === "packed") entryCount += 1;
         reader.skipType(tag & 7);
         continue;
       }
       const length = reader.uint32();
-      const next = reader.pos + length;
-      if (field.entries !== "packed") entries += field.entries;
-      else for (const byte of message.subarray(reader.pos, next)) if (byte < 0x80) entries += 1;
-      if (field.inner !== undefined && depth < NESTING_MAX) count(field.inner, next, depth + 1);
-      reader.pos = next;
+      const fieldEnd = reader.pos + length;
+      if (field.entries !== "packed") entryCount += field.entries;
+      else for (const byte of message.subarray(reader.pos, fieldEnd)) if (byte < 0x80) entryCount += 1;
+      if (field.inner !== undefined && depth < NESTING_MAX) countEntries(field.inner, fieldEnd, depth + 1);
+      reader.pos = fieldEnd;
     }
   };
   try {
-    count(lists, message.length, 0);
+    countEntries(lists, message.length, 0);
   } catch {
     // The message is malformed. The decoder stops at the same byte, and reports why.
   }
-  return entries > max;
+  return entryCount > max;
 }

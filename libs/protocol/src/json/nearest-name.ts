@@ -1,6 +1,6 @@
-/** Returns the name that `given` probably misspells; `undefined` if none is near. */
-export function nearestName(given: string, names: Iterable<string>): string | undefined {
-  const normalized = normalize(given);
+/** Returns the name of which `input` is probably a misspelling; `undefined` if no name is similar enough. */
+export function nearestName(input: string, names: Iterable<string>): string | undefined {
+  const normalized = normalize(input);
   if (normalized.length > NAME_CHARACTERS_MAX) return undefined;
   let nearest: string | undefined;
   let bestDistance = Math.max(1, Math.floor(normalized.length / 3)) + 1;
@@ -14,7 +14,7 @@ export function nearestName(given: string, names: Iterable<string>): string | un
   return nearest;
 }
 
-/** No field has a longer name, and the work grows with the length. */
+/** Longer input gets no suggestion: no field name is that long, and the cost of the edit distance grows with the length. */
 const NAME_CHARACTERS_MAX = 64;
 
 function normalize(name: string): string {
@@ -23,14 +23,14 @@ function normalize(name: string): string {
 
 /** The number of letters to insert, remove or replace (Levenshtein). */
 function editDistance(from: string, to: string): number {
-  let row = Array.from({ length: to.length + 1 }, (_, index) => index);
+  let previousRow = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i += 1) {
-    const next = [i];
+    const currentRow = [i];
     for (let j = 1; j <= to.length; j += 1) {
-      const replaced = row[j - 1]! + (from[i - 1] === to[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, row[j]! + 1, next[j - 1]! + 1));
+      const substitutionCost = previousRow[j - 1]! + (from[i - 1] === to[j - 1] ? 0 : 1);
+      currentRow.push(Math.min(substitutionCost, previousRow[j]! + 1, currentRow[j - 1]! + 1));
     }
-    row = next;
+    previousRow = currentRow;
   }
-  return row[to.length]!;
+  return previousRow[to.length]!;
 }

@@ -5,26 +5,25 @@ const QUOTA_ERROR_PATTERN =
   /^quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /**
- * Parses the quota error of a server of 0.4.0, which sends the fields only inside its text. During an
- * upgrade, programs must still get a `QuotaError` and wait for a rate.
+ * Parses the quota error of a Quorate 0.4.0 server, which sends the error's fields only inside its text. During a rolling upgrade, applications must still get a `QuotaError`, and must still be able to wait out a rate limit.
  *
  * @returns `undefined` for the text of another error.
  */
 export function parseLegacyQuotaError(text: string): QuotaRefusal | undefined {
   const [, kind, escapedName = "", limit, unit, use, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
-  const name = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
-    (each) => QUOTA_UNITS[each] === unit,
+  const limitName = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
+    (candidate) => QUOTA_UNITS[candidate] === unit,
   );
-  if (name === undefined) return undefined;
-  const bytes = binaryStringToBytes(
+  if (limitName === undefined) return undefined;
+  const subjectBytes = binaryStringToBytes(
     escapedName.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
       String.fromCharCode(Number.parseInt(digits, 16)),
     ),
   );
   return {
-    prefix: kind === "prefix" ? bytes : EMPTY_BYTES,
-    user: kind === "user" ? decodeUtf8(bytes) : "",
-    name,
+    prefix: kind === "prefix" ? subjectBytes : EMPTY_BYTES,
+    user: kind === "user" ? decodeUtf8(subjectBytes) : "",
+    name: limitName,
     limit: Number(limit),
     use: Number(use),
     retryMs: retryMs === undefined ? undefined : Number(retryMs),

@@ -6,7 +6,7 @@ import { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb } from "../encoding
 
 // `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
-const description = require("../../gen/protocol.json") as INamespace;
+const protoDescriptor = require("../../gen/protocol.json") as INamespace;
 
 /** A method of a service in the protos. Messages are given by their full names. */
 export interface RpcSchema {
@@ -25,8 +25,8 @@ export interface RpcSchema {
  */
 export function rpcSchemaOf(name: string): RpcSchema {
   const [service = "", method = ""] = name.split("/");
-  const declared = findDeclaration(service);
-  const rpc = declared !== undefined && isService(declared) ? declared.methods[method] : undefined;
+  const serviceDeclaration = findDeclaration(service);
+  const rpc = serviceDeclaration !== undefined && isService(serviceDeclaration) ? serviceDeclaration.methods[method] : undefined;
   if (rpc === undefined) throw new Error(`no such method: ${name}`);
   return {
     request: resolveTypeName(rpc.requestType, service)!,
@@ -37,22 +37,21 @@ export function rpcSchemaOf(name: string): RpcSchema {
 }
 
 /**
- * Returns the names of the fields of these messages and of all messages in them, by the message's name
- * without its package.
+ * Returns the field names of the given message types and of all message types nested in them. The result is keyed by message name, without the package.
  *
  * @param types Full names: `etcdserverpb.RangeRequest`.
  */
 export function fieldsByMessage(types: readonly string[]): Readonly<Record<string, readonly string[]>> {
   const fieldsByName: Record<string, readonly string[]> = {};
-  const add = (fullName: string | undefined): void => {
+  const addMessageFields = (fullName: string | undefined): void => {
     if (fullName === undefined) return;
     const name = fullName.slice(fullName.lastIndexOf(".") + 1);
     const { fields } = findDeclaration(fullName) as Partial<IType>;
     if (fields === undefined || fieldsByName[name] !== undefined) return;
     fieldsByName[name] = Object.keys(fields);
-    for (const { type } of Object.values(fields)) add(resolveTypeName(type, fullName));
+    for (const { type } of Object.values(fields)) addMessageFields(resolveTypeName(type, fullName));
   };
-  types.forEach(add);
+  types.forEach(addMessageFields);
   return fieldsByName;
 }
 
@@ -72,17 +71,21 @@ export interface MessageClass {
   decode(bytes: Uint8Array): Readonly<Record<string, unknown>>;
 }
 
-/** @param fullName `etcdserverpb.RangeRequest`, from {@link rpcSchemaOf}. */
+/**
+ * Returns the generated class of a message type.
+ *
+ * @param fullName A name such as `etcdserverpb.RangeRequest`, from {@link rpcSchemaOf}.
+ */
 export function messageClassOf(fullName: string): MessageClass {
   const packages = { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb };
-  const inner = (outer: unknown, name: string): unknown => (outer as Record<string, unknown>)[name];
-  return fullName.split(".").reduce(inner, packages) as MessageClass;
+  const getMember = (outer: unknown, name: string): unknown => (outer as Record<string, unknown>)[name];
+  return fullName.split(".").reduce(getMember, packages) as MessageClass;
 }
 
 function findDeclaration(fullName: string): AnyNestedObject | undefined {
   return fullName
     .split(".")
-    .reduce<INamespace | undefined>((outer, name) => outer?.nested?.[name], description);
+    .reduce<INamespace | undefined>((outer, name) => outer?.nested?.[name], protoDescriptor);
 }
 
 /** Looks for a type from the innermost scope outwards, as protoc does. Returns `undefined` for a scalar. */
@@ -109,28 +112,25 @@ export interface DeclaredRpc extends RpcSchema {
 /** The option `google.api.http`, as far as the proto files use it. */
 interface HttpRule {
   readonly post?: string;
-  /** protobufjs gives one binding as it is, and several as a list. */
+  /** Further HTTP routes of the method. protobufjs gives a single binding as an object, and several bindings as an array. */
   readonly additional_bindings?: HttpRule | readonly HttpRule[];
 }
 
-/**
- * Returns all operations in the order of the proto files. It walks the whole description: call it at start
- * only.
- */
+/** Returns all RPCs in the order of the proto files. This walks the whole proto descriptor, so call it only at startup. */
 export function declaredRpcs(): readonly DeclaredRpc[] {
-  return findServices(description, []).flatMap(([service, { methods }]) =>
-    Object.entries(methods).map(([method, declared]) => {
+  return findServices(protoDescriptor, []).flatMap(([service, { methods }]) =>
+    Object.entries(methods).map(([method, methodDeclaration]) => {
       const name = `${service}/${method}`;
-      return { name, ...rpcSchemaOf(name), httpPaths: httpPathsOf(declared) };
+      return { name, ...rpcSchemaOf(name), httpPaths: httpPathsOf(methodDeclaration) };
     }),
   );
 }
 
 function findServices(namespace: INamespace, path: readonly string[]): (readonly [string, IService])[] {
   return Object.entries(namespace.nested ?? {}).flatMap(([name, nested]) => {
-    const inner = [...path, name];
-    if (isService(nested)) return [[inner.join("."), nested] as const];
-    return "nested" in nested ? findServices(nested, inner) : [];
+    const nestedPath = [...path, name];
+    if (isService(nested)) return [[nestedPath.join("."), nested] as const];
+    return "nested" in nested ? findServices(nested, nestedPath) : [];
   });
 }
 
@@ -140,9 +140,9 @@ function isService(nested: AnyNestedObject): nested is IService {
 
 function httpPathsOf({ parsedOptions = [] }: IMethod): string[] {
   const options = parsedOptions as readonly { readonly "(google.api.http)"?: HttpRule }[];
-  return options.flatMap(({ "(google.api.http)": rule }) => (rule === undefined ? [] : pathsOf(rule)));
+  return options.flatMap(({ "(google.api.http)": rule }) => (rule === undefined ? [] : collectPostPaths(rule)));
 }
 
-function pathsOf({ post, additional_bindings: others = [] }: HttpRule): string[] {
-  return [...(post === undefined ? [] : [post]), ...[others].flat().flatMap(pathsOf)];
+function collectPostPaths({ post, additional_bindings: additionalBindings = [] }: HttpRule): string[] {
+  return [...(post === undefined ? [] : [post]), ...[additionalBindings].flat().flatMap(collectPostPaths)];
 }

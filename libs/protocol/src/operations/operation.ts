@@ -7,47 +7,28 @@ import type { ApiService } from "../subjects/public-subjects";
  */
 export interface Operation {
   readonly permission: Permission;
-  /**
-   * Its category in the audit log. Use `read` only if no request changes anything, because the caller of a
-   * read is told that a failed call had no effect.
-   */
+  /** The operation's category in the audit log. Use `read` only if the operation never changes anything, because the caller of a read is told that a failed call had no effect. */
   readonly audit: AuditKind | "none";
-  /** The details of its entries in the audit log, each with the field of the request that it shows. */
+  /** The extra fields of the operation's audit log entries. Maps the name of each log field to the request field whose value it shows. */
   readonly logs?: Readonly<Record<string, string>>;
-  /**
-   * Its NATS subject. The default is the lower-case service and method, such as `kv.deleterange`. `none`
-   * means that it is not served over NATS.
-   */
+  /** The end of the operation's NATS subject. The default is the lower-case service and method, such as `kv.deleterange`. `none` means that the operation is not served over NATS. */
   readonly subject?: NatsSubject | "none";
-  /**
-   * Brokers let only operators use the subjects below `cluster` and `maintenance`. This opens one to the role
-   * `client`.
-   */
+  /** If set, NATS users with the role `client` may use this operation's subject. Otherwise the brokers allow only operators to use subjects below `cluster` and `maintenance`. */
   readonly isForClients?: true;
-  /**
-   * Always rejects unknown fields in JSON, because with a mistyped `dry_run` the operation would really be
-   * carried out.
-   */
+  /** If set, unknown fields in a JSON request are always rejected. Otherwise a mistyped `dry_run` would be ignored, and the operation would really be carried out. */
   readonly isStrict?: true;
-  /** Its kind in a batch over NATS, if it can be part of one. */
+  /** The operation's call kind in a batch over NATS, if the operation can be batched. */
   readonly inBatch?: BatchCall["kind"];
   /**
-   * By default a request counts for the rates of flags and quotas.
+   * Exempts the operation from rate limits. By default, a request counts against the rate limits that command-line flags and quotas set.
    *
-   * - `outside-quotas`: no quota refuses it, because it frees space or changes the quota
-   * - `unlimited`: nothing refuses it, because its client would lose a lease, give up a watch or a backup, or
-   *   take the gateway for dead
+   * - `outside-quotas`: no quota refuses the request, because it frees space or changes the quota
+   * - `unlimited`: no limit refuses the request, because its client would lose a lease, give up a watch or a backup, or consider the gateway dead
    */
   readonly rate?: "outside-quotas" | "unlimited";
-  /**
-   * Which part of the call may be large, and is therefore queued with other large ones while memory is short.
-   * Never set `request` for a call that may wait long.
-   */
+  /** Which part of the call may be large. While memory is short, that part waits in a queue with other large requests or streams. Never set `request` for a call that may block for a long time. */
   readonly large?: "request" | "stream";
-  /**
-   * The call waits for other clients, maybe for ever. It must end with its connection, or a client that is
-   * gone could get a lock.
-   */
+  /** Set if the call waits for other clients, possibly forever. Such a call must be cancelled when its connection closes. Otherwise a disconnected client could acquire a lock. */
   readonly waitsForOthers?: true;
 }
 
@@ -91,6 +72,8 @@ export type Permission =
   | "last-known-root";
 
 /**
+ * The category of an operation in the audit log.
+ *
  * - `write`: changes of keys and leases
  * - `read`: requests that change nothing
  * - `renew`: renewals of leases

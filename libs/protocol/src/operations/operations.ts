@@ -72,7 +72,7 @@ const OPERATION_TABLE = {
     isStrict: true,
     logs: { site: "site", dryRun: "dryRun" },
   },
-  // The address isn't logged, because one that is refused may hold credentials.
+  // The witness's address isn't written to the audit log, because a refused address may contain credentials.
   "quorate.api.v1.Witness/Set": { permission: "root", audit: "admin", subject: "cluster.witnessset" },
   "quorate.api.v1.Witness/Remove": { permission: "root", audit: "admin", subject: "cluster.witnessremove" },
 
@@ -125,8 +125,7 @@ const OPERATION_TABLE = {
     rate: "outside-quotas",
   },
 
-  // Brokers let clients call these as they do those of `auth`: the cluster itself lets only root change
-  // quotas.
+  // The NATS brokers let clients call the quota operations, like the `auth` operations. That is safe because the cluster itself lets only root change quotas.
   "quorate.api.v1.Quotas/QuotaSet": {
     permission: "root",
     audit: "admin",
@@ -179,8 +178,7 @@ const OPERATION_TABLE = {
   },
   "v3electionpb.Election/Resign": { permission: "recipe", audit: "write", rate: "outside-quotas" },
 
-  // Some check more than this permission. Their subjects are in a group that the permissions of brokers
-  // already have.
+  // Some of the Inspection operations check further permissions in their handlers. Their subjects are below `maintenance`, a group that the brokers' permissions already cover.
   "quorate.api.v1.Inspection/Overview": {
     permission: "health",
     audit: "read",
@@ -212,7 +210,7 @@ export function operationNames(): OperationName[] {
   return Object.keys(OPERATIONS) as OperationName[];
 }
 
-/** Returns the row of an operation, for a name that the compiler can't check. */
+/** Returns an operation's entry in the table of operations, or `undefined` if the name is unknown. Use it for names that are only known at run time. */
 export function findOperation(name: string): Operation | undefined {
   return Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name as OperationName] : undefined;
 }
@@ -228,7 +226,7 @@ export function natsSubjectOf(name: OperationName): NatsSubject | undefined {
   return `${service}.${method}`.toLowerCase() as NatsSubject;
 }
 
-/** The reverse of {@link natsSubjectOf}. */
+/** Returns the operation that is served on a NATS subject. This is the inverse of {@link natsSubjectOf}. */
 export function operationForSubject(subject: string): OperationName | undefined {
   return operationNames().find((name) => natsSubjectOf(name) === subject);
 }

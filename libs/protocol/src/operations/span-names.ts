@@ -4,7 +4,7 @@
  */
 export function spanNameOf(operation: string): string {
   const [service = "", method = ""] = operation.slice(operation.lastIndexOf(".") + 1).split("/");
-  const group = service.replace(/s$/, "");
-  const action = method.replace(new RegExp(`^${group}(?=[A-Z])`), "");
-  return `${group}.${action.replace(/(?<=[a-z])(?=[A-Z])/g, "-")}`.toLowerCase();
+  const singularService = service.replace(/s$/, "");
+  const action = method.replace(new RegExp(`^${singularService}(?=[A-Z])`), "");
+  return `${singularService}.${action.replace(/(?<=[a-z])(?=[A-Z])/g, "-")}`.toLowerCase();
 }

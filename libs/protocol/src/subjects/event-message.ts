@@ -21,12 +21,10 @@ export const EVENT_HEADERS = {
   valueBytes: "Quorate-Value-Bytes",
 } as const;
 
-/**
- * Larger values are left out. The transport would split them, and a plain subscriber couldn't join the parts.
- */
+/** The maximum size of a value in an event message. A larger value is left out, because Quorate's transport would split the message, and a plain NATS subscriber couldn't reassemble the parts. */
 export const EVENT_VALUE_BYTES_MAX = 512 * 1024;
 
-/** A change as a message for plain subscribers of event subjects. */
+/** A change of a key, as a message for plain NATS subscribers of the event subjects. */
 export interface EventMessage {
   readonly subject: string;
   /** The value, as a view into the event. Empty for a delete. */
@@ -37,17 +35,17 @@ export interface EventMessage {
 /**
  * Converts an event to the message that is published on its key's subject.
  *
- * @param event An encoded mvccpb.Event.
+ * @param encodedEvent An encoded mvccpb.Event.
  * @param prefixes Only keys that begin with one of them have a message. Default: all keys.
  * @returns `undefined` for other keys, and if the key is too long for a subject.
  * @throws {DecodeError}
  */
 export function toEventMessage(
-  event: Uint8Array,
+  encodedEvent: Uint8Array,
   subjects: PublicSubjects,
   prefixes?: readonly Uint8Array[],
 ): EventMessage | undefined {
-  const { type, kv } = decodeMessage("Event", mvccpb.Event, event);
+  const { type, kv } = decodeMessage("Event", mvccpb.Event, encodedEvent);
   const kind = type === mvccpb.Event.EventType.DELETE ? "delete" : "put";
   const key = kv?.key ?? EMPTY_BYTES;
   if (prefixes !== undefined && !hasAnyPrefix(prefixes, key)) return undefined;

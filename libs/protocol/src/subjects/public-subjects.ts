@@ -8,39 +8,30 @@ export type ClusterName = Brand<string, "ClusterName">;
 export type ApiService =
   "kv" | "lease" | "watch" | "cluster" | "maintenance" | "auth" | "lock" | "election" | "backup";
 
-/** The queue groups. All processes of a service share the requests to its group. */
+/** The NATS queue group of each service. The processes of a service share the requests to that group. */
 export const SERVICE_QUEUE = {
   gateway: "kv-gateway",
   fanout: "watch-fanout",
   backup: "backup-agent",
 } as const;
 
-/** The names of those services in the NATS service API. */
+/** The names under which the gateway, the watch fan-out and the backup agent register in the NATS service API. */
 export const SERVICE_NAME = {
   gateway: "quorate-kv-gateway",
   fanout: "quorate-watch",
   backup: "quorate-backup",
 } as const;
 
-/**
- * A login sends this in place of a token to ask for a limited token while there is no leader. That token is
- * valid only for reading the members' health.
- */
+/** A login request sends this value in place of a token, to say that it accepts a limited token if there is no leader. The limited token is valid only for reading the members' health. */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/**
- * The broker's user for clients without credentials. Only a broker that isolates such clients lets them use
- * this user's inbox, so no other broker of the cluster receives what is sent there.
- */
+/** The NATS user for clients without credentials. Only a broker that isolates such clients from each other lets them use this user's inbox. So the cluster's other brokers never receive the messages sent to that inbox. */
 export const ANONYMOUS_USER = "anonymous";
 
-/**
- * The suffix of a broker's `server_name` which declares that no client can read another's messages there, or
- * that all clients are trusted.
- */
+/** A broker whose `server_name` ends with this suffix declares that its clients can't read each other's messages, or that all its clients are trusted. */
 export const PRIVATE_BROKER_SUFFIX = "-private";
 
 /**
@@ -49,7 +40,11 @@ export const PRIVATE_BROKER_SUFFIX = "-private";
  */
 export const EVENT_SUBJECT_CHARACTERS_MAX = 2048;
 
-/** @throws {ClusterNameError} `name` is not 1 to 64 characters of A-Z, a-z, 0-9, `_`, `-`. */
+/**
+ * Validates a cluster name.
+ *
+ * @throws {ClusterNameError} `name` is not 1 to 64 characters of A-Z, a-z, 0-9, `_`, `-`.
+ */
 export function parseClusterName(name: string): ClusterName {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw new ClusterNameError(name);
   return name as ClusterName;
@@ -59,27 +54,24 @@ export function parseClusterName(name: string): ClusterName {
 export class PublicSubjects {
   /** Gateways publish the entries of their audit logs here. */
   readonly auditEntry: string;
-  /** The subject for searches of the audit log. Every gateway that has one responds. */
+  /** The subject for searches of the audit log. Every gateway that keeps an audit log responds. */
   readonly auditSearch: string;
-  readonly #public: string;
+  readonly #subjectPrefix: string;
 
   constructor(cluster: ClusterName) {
-    this.#public = `quorate.${cluster}`;
-    this.auditEntry = `${this.#public}.audit.entry`;
-    this.auditSearch = `${this.#public}.audit.search`;
+    this.#subjectPrefix = `quorate.${cluster}`;
+    this.auditEntry = `${this.#subjectPrefix}.audit.entry`;
+    this.auditSearch = `${this.#subjectPrefix}.audit.search`;
   }
 
-  /**
-   * The subject on which applications send control messages to the fan-out `source`, about the streams that
-   * it serves.
-   */
-  watchStream(source: bigint): string {
-    return this.api("watch", `stream.${hexId(source)}`);
+  /** Returns the subject on which applications send control messages for their watch streams to the watch fan-out process with the id `fanoutId`. */
+  watchStream(fanoutId: bigint): string {
+    return this.api("watch", `stream.${hexId(fanoutId)}`);
   }
 
-  /** A method of the public API, for example `kv` and `range`. */
+  /** Returns the subject of a public API method, for example for the service `kv` and the method `range`. */
   api(service: ApiService, method: string): string {
-    return `${this.#public}.${service}.${method}`;
+    return `${this.#subjectPrefix}.${service}.${method}`;
   }
 
   /**
@@ -92,29 +84,29 @@ export class PublicSubjects {
    */
   event(kind: "put" | "delete", key: Uint8Array): string | undefined {
     if (key.length > EVENT_SUBJECT_CHARACTERS_MAX) return undefined; // avoids work for a very long key
-    const subject = `${this.#public}.event.${kind}.${keyTokens(key)}`;
+    const subject = `${this.#subjectPrefix}.event.${kind}.${keyToSubjectTokens(key)}`;
     return subject.length > EVENT_SUBJECT_CHARACTERS_MAX ? undefined : subject;
   }
 
   /** Matches the changes of all keys. */
   get anyEvent(): string {
-    return `${this.#public}.event.>`;
+    return `${this.#subjectPrefix}.event.>`;
   }
 
   /** A backup agent publishes the results of backups here. */
   backupEvent(event: string): string {
-    return `${this.#public}.backup.event.${event}`;
+    return `${this.#subjectPrefix}.backup.event.${event}`;
   }
 
   /** The prefix of the inboxes of a gateway, fan-out or application that logs in as `user`. */
   inbox(user: string): string {
-    return `${this.#public}.inbox.${user}`;
+    return `${this.#subjectPrefix}.inbox.${user}`;
   }
 }
 
 const SLASH = 0x2f;
 
-function keyTokens(key: Uint8Array): string {
+function keyToSubjectTokens(key: Uint8Array): string {
   let tokens = "";
   let partStart = 0;
   for (let index = 0; index <= key.length; index += 1) {

@@ -6,35 +6,32 @@ import { ANONYMOUS_USER } from "./public-subjects";
 export const SERVICE_HEADER = "Quorate-Service";
 export const SERVICE_CHARACTERS_MAX = 64;
 
-/**
- * Matches characters that could corrupt a terminal, the web UI or a metric, or imitate one of our own names,
- * such as `(other)`.
- */
+/** Matches characters that a client's service name must not contain. They could corrupt a terminal, the web UI or a metric, or imitate one of Quorate's own labels, such as `(other)`. */
 const UNSAFE_CHARACTERS = /[^\p{L}\p{M}\p{N} ._:/@+-]/gu;
 
-/** Returns the name as it is shown, or `undefined` for an empty one. */
-function safeName(name: string): string | undefined {
+/** Truncates a client's service name and replaces its unsafe characters, for display. Returns `undefined` for an empty name. */
+function sanitizeServiceName(name: string): string | undefined {
   return name.trim().slice(0, SERVICE_CHARACTERS_MAX).replace(UNSAFE_CHARACTERS, "_").trimEnd() || undefined;
 }
 
-/** Returns the header for a name. Any text is allowed. */
+/** Returns the NATS headers that carry a client's service name. The name may be any text, and is sanitized. */
 export function serviceHeaders(name: string | undefined): Readonly<Record<string, string>> | undefined {
-  const safe = safeName(typeof name === "string" ? name : "");
-  return safe === undefined ? undefined : { [SERVICE_HEADER]: encodeURIComponent(safe) };
+  const sanitizedName = sanitizeServiceName(typeof name === "string" ? name : "");
+  return sanitizedName === undefined ? undefined : { [SERVICE_HEADER]: encodeURIComponent(sanitizedName) };
 }
 
-/** Caches the last parsed header, because most requests have the same one as the request before. */
-let lastParsed: { readonly header: string; readonly name: string | undefined } | undefined;
+/** The last parsed service header. It is cached because most requests have the same header as the previous request. */
+let lastParsedHeader: { readonly header: string; readonly name: string | undefined } | undefined;
 
 /** Returns the name in a value of {@link SERVICE_HEADER}. */
 export function parseServiceHeader(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
-  if (header !== lastParsed?.header) {
-    const name = safeName(percentDecoded(header));
-    // Copied, because a part of a string keeps the whole header in memory.
-    lastParsed = { header, name: name && Array.from(name).join("") };
+  if (header !== lastParsedHeader?.header) {
+    const name = sanitizeServiceName(percentDecoded(header));
+    // The name is copied, because in V8 a substring keeps the whole header string in memory.
+    lastParsedHeader = { header, name: name && Array.from(name).join("") };
   }
-  return lastParsed.name;
+  return lastParsedHeader.name;
 }
 
 function percentDecoded(text: string): string {
@@ -45,31 +42,24 @@ function percentDecoded(text: string): string {
   }
 }
 
-/** Identifies a flow of a fair queue, on two levels: the client, and within it the service or connection. */
+/** Identifies a flow, a group of requests that gets one share of a fair queue. The key has two levels: the client, and the service or connection within that client. */
 export type FlowKey = readonly [client: string, part: string];
 
 /** What is known about the sender of a request. */
 export interface Sender {
   readonly caller?: { readonly user: string } | undefined;
   readonly certifiedName?: string | undefined;
-  /** The gateway's own calls have none. */
+  /** The sender's network address or NATS inbox. Absent for calls that the gateway makes itself. */
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
 }
 
 const USER_PREFIX = "user ";
-/**
- * Matches the inbox of a NATS client that has a user at the broker, see {@link callerFromReplySubject}. Other
- * inboxes end with a random name.
- */
-const USERS_INBOX = /^quorate\.[^.]+\.inbox\.[^.]+$/;
+/** Matches the inbox prefix of a NATS client that has logged in to the broker as a user: see {@link callerFromReplySubject}. The inboxes of other clients end with a random name. */
+const USER_INBOX_PATTERN = /^quorate\.[^.]+\.inbox\.[^.]+$/;
 
-/**
- * Returns a sender's flow in the fair queues. A client is identified by its user, else by the name in its
- * certificate, else by its host, so that opening more connections gains nothing. Anybody can claim the name
- * of a service, so a name counts only as much as a connection.
- */
+/** Returns the key by which the fair queues group a sender's requests. A client is identified by its user, else by the name in its certificate, else by its host, so that opening more connections gains nothing. A service name is unauthenticated, so it only separates requests within a client, like a connection. */
 export function flowOfSender({ caller, certifiedName, address = "", service }: Sender): FlowKey {
   const user = caller?.user || certifiedName;
   if (user !== undefined) return [USER_PREFIX + user, address];
@@ -81,31 +71,24 @@ export function isUser(client: string): boolean {
   return client.startsWith(USER_PREFIX);
 }
 
-/**
- * Returns the host of a sender's address. The broker reports no host, so a NATS client is identified by its
- * user at the broker instead, and those without one all count as one host.
- */
+/** Returns the host part of a sender's address. The broker doesn't report a NATS client's host, so such a client is identified by its broker user instead. All NATS clients without a user count as one host, "nats". */
 export function hostOf(address: string): string {
-  const portAt = address.lastIndexOf(":");
-  if (portAt >= 0) return address.slice(0, portAt);
-  return address.includes(".") && !USERS_INBOX.test(address) ? "nats" : address;
+  const portSeparatorIndex = address.lastIndexOf(":");
+  if (portSeparatorIndex >= 0) return address.slice(0, portSeparatorIndex);
+  return address.includes(".") && !USER_INBOX_PATTERN.test(address) ? "nats" : address;
 }
 
 /**
  * How many characters of an inbox's random name are shown, which is enough to distinguish connections. The
  * names that NATS clients generate have 22.
  */
-const NAME_CHARACTERS = 8;
+const SHOWN_INBOX_CHARACTERS = 8;
 
-/**
- * Identifies a NATS caller by the part that all reply subjects of its connection share: the broker's user, or
- * else the end of the inbox's name. Anyone who knows that whole name can read the responses, so logs and
- * reports must not show it.
- */
+/** Derives an identifier for a NATS caller from its reply subject. The identifier is the same for all requests of a connection: it has the caller's broker user, or else the last characters of the random inbox name. Logs and reports must not show the whole random name, because anyone who knows it can read the caller's responses. */
 export function callerFromReplySubject(reply: string): string {
-  const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);
-  if (root !== "quorate" || group !== "inbox" || name === "")
-    return second === "" ? root : `${root}.${second.slice(-NAME_CHARACTERS)}`;
-  const inbox = `${root}.${second}.${group}.${user}`;
-  return user === ANONYMOUS_USER ? `${inbox}.${name.slice(-NAME_CHARACTERS)}` : inbox;
+  const [firstToken = "", secondToken = "", group, user, name = ""] = reply.split(".", 5);
+  if (firstToken !== "quorate" || group !== "inbox" || name === "")
+    return secondToken === "" ? firstToken : `${firstToken}.${secondToken.slice(-SHOWN_INBOX_CHARACTERS)}`;
+  const inbox = `${firstToken}.${secondToken}.${group}.${user}`;
+  return user === ANONYMOUS_USER ? `${inbox}.${name.slice(-SHOWN_INBOX_CHARACTERS)}` : inbox;
 }

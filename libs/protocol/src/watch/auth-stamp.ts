@@ -1,8 +1,8 @@
 import { toSafeCounter, type WireInt64 } from "../encoding/int64";
 
-/** The newest version of the users and roles under which any event of a message was written. */
+/** The auth version of a watch message: the newest version of the users and roles that was in force when any of the message's events was written. */
 export interface AuthStamp {
-  /** See `authVersionOf`. */
+  /** The version of the users and roles. See `authVersionOf`. */
   readonly authVersion: number;
 }
 

@@ -1,5 +1,4 @@
-// The trace of a sampled write goes with its log entry to every member, and with its revision to the
-// watchers.
+// The trace context of a sampled write travels with the write's log entry to every member, and with the write's revision to the watchers.
 import { concatBytes } from "@quorate/base";
 import { Reader } from "protobufjs/minimal";
 import { tryDecode } from "../encoding/errors";
@@ -12,13 +11,10 @@ export interface CommandTrace {
   readonly traceparent: string;
 }
 
-/** W3C trace contexts, by the revision that their write has made. */
+/** W3C trace contexts of writes, keyed by the revision that each write created. */
 export type RevisionTraces = ReadonlyMap<number, string>;
 
-/**
- * Returns the payload of an entry with these traces. They come first, so that one byte tells whether there
- * are any.
- */
+/** Returns the payload of a log entry: the trace contexts, followed by the encoded command batch. The traces come first, so that the first byte shows whether there are any. */
 export function withTraces(batch: Uint8Array, traces: readonly CommandTrace[]): Uint8Array {
   return concatBytes([quorate.internal.v1.EntryTraces.encode({ traces: [...traces] }).finish(), batch]);
 }
@@ -63,7 +59,7 @@ export function revisionTracesFromWire(
 /** Reads only `kv.mod_revision` of an encoded mvccpb.Event. */
 export function revisionOfEvent(event: Uint8Array): number {
   const reader = Reader.create(event);
-  const seek = (wantedTag: number): boolean => {
+  const skipToTag = (wantedTag: number): boolean => {
     while (reader.pos < reader.len) {
       const fieldTag = reader.uint32();
       if (fieldTag === wantedTag) return true;
@@ -71,7 +67,7 @@ export function revisionOfEvent(event: Uint8Array): number {
     }
     return false;
   };
-  if (!seek(tag(2, BYTES))) return 0;
+  if (!skipToTag(tag(2, BYTES))) return 0;
   reader.uint32(); // the length of kv
-  return seek(tag(3, VARINT)) ? saturatingNumber(reader.int64() as WireInt64) : 0;
+  return skipToTag(tag(3, VARINT)) ? saturatingNumber(reader.int64() as WireInt64) : 0;
 }

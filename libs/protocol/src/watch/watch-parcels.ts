@@ -5,17 +5,10 @@ import { encodeWatchControl, encodeWatchDelivery, type WatchDeliveryMessage } fr
 export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/**
- * The most unrelated memory that an unencoded delivery may keep alive. A small encoded one retains as much of
- * Node's buffer pool.
- */
+/** The maximum unrelated memory that an unencoded watch delivery may keep alive. A small encoded delivery keeps just as much of Node's buffer pool alive. */
 const RETAINED_BYTES_MAX = 64 * 1024;
 
-/**
- * Packs a delivery. Its events are views into batches of the feed or of the history, and would keep those in
- * memory until the client reads. So a delivery with a few events of large batches is encoded, which copies
- * them.
- */
+/** Packs a watch delivery for sending. Its events are views into the buffers of larger event batches, and would keep those buffers in memory until the client reads the delivery. So a delivery with a few events from large buffers is encoded at once, which copies the events. */
 export function packDelivery(message: WatchDeliveryMessage): Payload {
   return message.kind === "delivery" && extraRetainedBytes(message.delivery.items) > RETAINED_BYTES_MAX
     ? encodeWatchDelivery(message)
@@ -24,22 +17,22 @@ export function packDelivery(message: WatchDeliveryMessage): Payload {
 
 /** Returns an upper bound of the bytes that the events' buffers hold besides the events. */
 function extraRetainedBytes(items: readonly WatchItem[]): number {
-  let bytes = 0;
-  let last: ArrayBufferLike | undefined;
-  let end = 0;
+  let extraBytes = 0;
+  let previousBuffer: ArrayBufferLike | undefined;
+  let countedEndOffset = 0;
   for (const item of items) {
     if (item.kind !== "events") continue;
     for (const { buffer, byteOffset, length } of item.events) {
-      if (buffer !== last) {
-        bytes = bytes + buffer.byteLength;
-        last = buffer;
-        end = 0;
+      if (buffer !== previousBuffer) {
+        extraBytes = extraBytes + buffer.byteLength;
+        previousBuffer = buffer;
+        countedEndOffset = 0;
       }
-      // Several items may have the same event, which fills its part of the memory only once.
-      if (byteOffset < end) continue;
-      bytes -= length;
-      end = byteOffset + length;
+      // Several items may share the same event, whose bytes must be subtracted only once.
+      if (byteOffset < countedEndOffset) continue;
+      extraBytes -= length;
+      countedEndOffset = byteOffset + length;
     }
   }
-  return bytes;
+  return extraBytes;
 }
