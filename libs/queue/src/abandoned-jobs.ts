@@ -1,23 +1,20 @@
-// Finds the jobs of dead workers. The end of a lease deletes their keys in `taken`, and leaves nothing that
-// leads to them.
+// Finds abandoned jobs: the jobs of dead workers. When a worker's lease expires, the `taken` keys of its jobs are deleted, and no key points to these jobs any more.
 //
-// But members count the keys of a range without reading them all. So a range has abandoned jobs if it has
-// more keys in `jobs` than in `ready` and `taken`, and halving such ranges finds them. An index of the jobs
-// in progress would cost two more writes for each job, and every worker in another language would have to
-// keep it.
+// But the store can count the keys of a range without reading them all. A range of ids contains abandoned jobs if it has more keys in `jobs` than in `ready` and `taken` together, so a binary search finds them. An index of the running jobs would cost two more writes for each job, and workers in other languages would have to maintain that index too.
 import { concatBytes } from "@quorate/base";
 import { AFTER_DIGITS, encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
 
-/** A range with at most this many jobs is read, and not halved again. */
-const PAGE_JOBS = 256;
-const PARTS = ["jobs", "ready", "taken"] as const;
+/** The binary search stops at a range with at most this many jobs, and reads all keys of that range. */
+const JOBS_PER_READ_MAX = 256;
+const COUNTED_KEY_PARTS = ["jobs", "ready", "taken"] as const;
 
+/** The range of job ids to search for abandoned jobs. */
 export interface SearchedIds {
   readonly from?: string;
-  /** The first id that is left out. */
+  /** The exclusive end of the range. */
   readonly to?: string | undefined;
-  /** See `QueueLayout.nested`. */
+  /** True if another queue, such as `NAME/jobs`, has keys among the keys of this queue. See `QueueLayout.nested`. */
   readonly hasNested: boolean;
 }
 
@@ -33,37 +30,37 @@ export function findAbandonedJobs(
   const idOffset = encodeUtf8(layout.of("jobs")).length;
 
   async function* search(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
-    const ranges = PARTS.map((part): KeyRange => {
-      const all = layout.all(part);
-      return { start: concatBytes([all.start, start]), end: end ? concatBytes([all.start, end]) : all.end };
+    const ranges = COUNTED_KEY_PARTS.map((part): KeyRange => {
+      const wholePartRange = layout.all(part);
+      return { start: concatBytes([wholePartRange.start, start]), end: end ? concatBytes([wholePartRange.start, end]) : wholePartRange.end };
     });
-    const [jobs, ready, taken, ...ends] = await read([
+    const [jobs, ready, taken, ...firstAndLastJob] = await read([
       ...ranges.map((range) => ({ ...range, countOnly: true })),
       ...[false, true].map((isDescending) => ({ ...ranges[0]!, keysOnly: true, limit: 1, isDescending })),
     ]);
     if (jobs!.count <= ready!.count + taken!.count) return;
-    if (jobs!.count <= PAGE_JOBS) {
+    if (jobs!.count <= JOBS_PER_READ_MAX) {
       yield await readAbandoned(ranges);
       return;
     }
-    const [first, last] = ends.map(({ keyValues }) => keyValues[0]!.key.subarray(idOffset));
+    const [first, last] = firstAndLastJob.map(({ keyValues }) => keyValues[0]!.key.subarray(idOffset));
     const middle = midpointId(first!, last!);
     yield* search(start, middle);
     yield* search(middle, end);
   }
 
   async function readAbandoned(ranges: readonly KeyRange[]): Promise<StoredKey[]> {
-    const [jobs, ...states] = await read(ranges.map((range) => ({ ...range, keysOnly: true })));
-    const keys = states.flatMap(({ keyValues }) => keyValues);
+    const [jobs, ...readyAndTakenResults] = await read(ranges.map((range) => ({ ...range, keysOnly: true })));
+    const keys = readyAndTakenResults.flatMap(({ keyValues }) => keyValues);
     const readyOrTaken = new Set(keys.map((key) => layout.idOf("ready", key) ?? layout.idOf("taken", key)));
     return jobs!.keyValues.filter((job) => !readyOrTaken.has(layout.idOf("jobs", job)));
   }
 
-  const last = hasNested && (to === undefined || to > AFTER_DIGITS) ? AFTER_DIGITS : to;
-  return search(encodeUtf8(from), last === undefined ? undefined : encodeUtf8(last));
+  const endId = hasNested && (to === undefined || to > AFTER_DIGITS) ? AFTER_DIGITS : to;
+  return search(encodeUtf8(from), endId === undefined ? undefined : encodeUtf8(endId));
 }
 
-/** Returns an id that is above `first`, and not above `last`. */
+/** Returns an id roughly halfway between two ids: greater than `first`, and at most `last`. */
 function midpointId(first: Uint8Array, last: Uint8Array): Uint8Array {
   const firstDifference = last.findIndex((byte, index) => byte !== first[index]);
   return Uint8Array.of(

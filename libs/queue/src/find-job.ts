@@ -7,17 +7,17 @@ import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from
 import type { QueueLayout } from "./queue-layout";
 import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
 
-/** The keys of a job, with the one in `delayed`. */
+/** All stored keys of a job, including its key under `delayed/`. */
 export interface StoredJobKeys extends JobKeys {
-  /** The id in these keys. */
+  /** The job id as it is stored in these keys. */
   readonly id: string;
   readonly delayed: StoredKey | undefined;
 }
 
-/** Which of the jobs that share a chosen id is meant. */
+/** Selects one job when several jobs have the same caller-chosen id. */
 export type JobChoice = "newest" | "oldest dead";
 
-const DEAD_PAGE_KEYS = 1000;
+const DEAD_JOB_KEYS_PER_READ = 1000;
 
 export class JobFinder {
   constructor(
@@ -26,7 +26,7 @@ export class JobFinder {
   ) {}
 
   /**
-   * Reads the job's keys in the transaction, which then depends on them.
+   * Reads the job's keys in the transaction, so that the transaction conflicts if one of these keys changes.
    *
    * @returns `undefined` if no job has the id.
    */
@@ -47,10 +47,7 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /**
-   * Finds the stored id of a job by its generated part, which is all that a span shows of a chosen id by
-   * default.
-   */
+  /** Finds the full stored id of a job, given only the generated prefix of that id. By default, a tracing span shows only this prefix for a job with a caller-chosen id. */
   async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
@@ -60,35 +57,32 @@ export class JobFinder {
     return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
   }
 
-  /**
-   * Resolves an application's id to the id in the job's keys. The key in `names` points to only one job, so
-   * older ones are searched.
-   */
+  /** Resolves an application's job id to the id that is stored in the job's keys. The key in `names` points only to the newest job with that id, so finding an older job takes a scan. */
   async #resolveStoredId(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
     const { layout, store } = this;
-    const [job, dead, name, remembered] = await Promise.all([
+    const [job, deadKey, nameKey, idKey] = await Promise.all([
       tx.get(layout.of("jobs", id)),
       tx.get(layout.of("dead", id)),
       tx.get(layout.of("names", escapedId(id))),
       tx.get(layout.of("ids", id)),
     ]);
-    if ((job ?? dead) !== undefined) return id;
+    if ((job ?? deadKey) !== undefined) return id;
     const byGeneratedId =
-      isGeneratedId(id) && name === undefined ? await this.#findByGeneratedId(id) : undefined;
+      isGeneratedId(id) && nameKey === undefined ? await this.#findByGeneratedId(id) : undefined;
     if (byGeneratedId !== undefined) return byGeneratedId;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {
-      // A worker may have deleted the name when it finished an older job with the same id.
-      if (!isOfUnnamedJob(remembered, name)) return (name ?? remembered)?.text || undefined;
-      const jobs = await jobsAddedWith(remembered!, layout, store);
+      // The key in `names` may be missing: a worker may have deleted it when it finished an older job with the same id.
+      if (!isOfUnnamedJob(idKey, nameKey)) return (nameKey ?? idKey)?.text || undefined;
+      const jobs = await jobsAddedWith(idKey!, layout, store);
       const matchingId = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
       if (matchingId !== undefined) return matchingId;
     }
     for (let remainingRange = layout.all("dead"); ;) {
-      const { results } = await store.read([{ ...remainingRange, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
+      const { results } = await store.read([{ ...remainingRange, limit: DEAD_JOB_KEYS_PER_READ, keysOnly: true }]);
       const { keyValues } = results[0]!;
       const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
-      if (storedId !== undefined || keyValues.length < DEAD_PAGE_KEYS) return storedId;
+      if (storedId !== undefined || keyValues.length < DEAD_JOB_KEYS_PER_READ) return storedId;
       remainingRange = { ...remainingRange, start: successorOf(keyValues.at(-1)!.key) };
     }
   }

@@ -9,14 +9,11 @@ import type { JobTransaction, StoredKey } from "./queue-store";
 export interface ChangeDependencies {
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
-  /** Returns the caller's trace context. A retried job gets it, unless it has that of its `add`. */
+  /** Returns the caller's trace context. A retried job gets this context, unless the job has stored the context of its original `add` call. */
   readonly traceparent?: () => string | undefined;
 }
 
-/**
- * The writes that change a job which no worker has. Each method returns false, and writes nothing, if the job
- * is in the wrong state.
- */
+/** The writes that cancel, reschedule or retry a job that no worker is running. Each method returns false, and writes nothing, if the job is in the wrong state. */
 export class JobChanges {
   constructor(
     private readonly layout: QueueLayout,
@@ -32,9 +29,9 @@ export class JobChanges {
     if (name === undefined) return true;
     const [nameKey, idKey] = await Promise.all([tx.get(name), tx.get(layout.of("ids", toPublicId(job.id)))]);
     if (nameKey !== undefined && nameKey.text !== job.id) return true;
-    const predecessorId = job.jobs && parseExcused(job.jobs, job.excused).after;
-    if (predecessorId !== undefined && (await tx.get(layout.of("jobs", predecessorId))) !== undefined)
-      tx.put(name, predecessorId);
+    const previousJobId = job.jobs && parseExcused(job.jobs, job.excused).after;
+    if (previousJobId !== undefined && (await tx.get(layout.of("jobs", previousJobId))) !== undefined)
+      tx.put(name, previousJobId);
     else tx.delete(name);
     if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey))) tx.delete(idKey.keyText);
     return true;
@@ -60,24 +57,21 @@ export class JobChanges {
     if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
     deleteAll(tx, [dead, causes, excused]);
     if (!hasPayloadCopy(job)) tx.put(this.layout.of("jobs", id), dead.value);
-    const stored = parseCause(dead, causes)?.traceparent;
-    const traceparent = typeof stored === "string" ? stored : this.dependencies.traceparent?.();
+    const storedTraceparent = parseCause(dead, causes)?.traceparent;
+    const traceparent = typeof storedTraceparent === "string" ? storedTraceparent : this.dependencies.traceparent?.();
     if ((ready ?? taken) === undefined) this.enqueue(tx, id, 0, traceparent ?? "");
     return true;
   }
 
-  /**
-   * Returns whether a key in `names` points to a job that exists. The key stays when its job dies, and a
-   * worker in another language may leave it behind.
-   */
+  /** Returns whether a key in `names` points to a job that still exists. Such a key can be stale: it is not deleted when its job becomes dead, and a worker in another language may leave it behind. */
   async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
     return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
   }
 
   /**
-   * Makes a job ready or delayed.
+   * Puts a job into the queue: ready at once, or delayed if `delayMs` is positive.
    *
-   * @param readyValue The value of its key in `ready`.
+   * @param readyValue The value for the job's key in `ready`.
    */
   enqueue(tx: JobTransaction, id: string, delayMs: number, readyValue: string): void {
     const { layout } = this;

@@ -1,57 +1,42 @@
 // The formats of the values in one job's keys.
 import type { StoredKey } from "./queue-store";
 
-/** The parts whose keys tell the state of a job. */
+/** The key parts (the PART in `NAME/PART/ID`) that together determine the state of a job. */
 export const JOB_PARTS = ["jobs", "ready", "taken", "excused", "dead", "causes"] as const;
 
 /** The keys of one job at one revision. */
 export type JobKeys = Readonly<Record<(typeof JOB_PARTS)[number], StoredKey | undefined>>;
 
-/** Why a job was given up. `time` is in ISO 8601. */
+/** Why a job was declared dead. `time` is in ISO 8601. */
 export interface Cause {
   readonly reason: string;
   /** The stack trace of the last error. */
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /**
-   * Set if the job has run out of attempts. A partitioned worker may still excuse one of them, which revives
-   * the job.
-   */
+  /** Set if the job has run out of attempts. A worker that was cut off by a partition may still report that one attempt doesn't count (excuse it), which revives the job. */
   readonly excused?: Excused;
-  /** The trace context of the `add`. */
+  /** The trace context of the `add` call that created the job. */
   readonly traceparent?: string | undefined;
 }
 
-/**
- * The *excused* takes of a job: those that don't count as attempts, because the job was not to blame for
- * their end.
- */
+/** Records a job's *excused* takes. A take is one delivery of the job to a worker. An excused take doesn't count as an attempt, because it ended through no fault of the job. */
 export interface Excused {
-  /**
-   * The number of excused takes. It is negative if the job's key was recreated, to keep the attempts from
-   * before.
-   */
+  /** The number of excused takes (deliveries that don't count as attempts). It is negative if the job's key was recreated, so that the earlier attempts still count. */
   readonly takes: number;
-  /** The revisions of the last of these takes, so that none is excused twice. */
+  /** The revisions of the most recent excused takes, so that no take is excused twice. */
   readonly revisions: readonly number[];
-  /** The revision from which on takes are counted. */
+  /** The first revision at which a take of the job is counted. */
   readonly since: number;
-  /** Set once a take was excused because its client was closed. */
+  /** Set once a take was excused because the worker's client was closed. */
   readonly wasClosed?: true | undefined;
-  /** The trace context of the `add`, stored here once the job was suspected of crashing a worker. */
+  /** The trace context of the `add` call. It is moved here once the job is suspected of crashing a worker. */
   readonly traceparent?: string | undefined;
-  /**
-   * The job with the same chosen id that was running when this one was added. This one begins when that is
-   * finished or dead.
-   */
+  /** The id of an older job with the same caller-chosen id, which was running when this job was added. This job starts only when the older job is finished or dead. */
   readonly after?: string | undefined;
 }
 
-/**
- * Returns whether a job is between the two transactions that move a large payload. Another producer may also
- * have used a dead job's key again.
- */
+/** Returns whether a job has the same payload in both `jobs` and `dead`. That is the case between the two transactions that move a large payload. The payloads are compared because another producer may have reused a dead job's key. */
 export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);
@@ -76,10 +61,7 @@ export function countAttempts(job: StoredKey, excused: StoredKey | undefined): n
   return Math.max(0, job.version - 1 - parseExcused(job, excused).takes);
 }
 
-/**
- * Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the
- * revision of `dead`.
- */
+/** Parses why a job died from its key in `causes`. That key may be left over from an earlier death of the job, so it counts only if it has the same revision as the `dead` key. */
 export function parseCause(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
   const fields = cause?.modRevision === dead.modRevision ? parseFields<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);

@@ -10,28 +10,28 @@ import type { QueueStore, ReadRanges, StoredKey } from "./queue-store";
 
 export const PAGE_JOBS_MAX = 1000;
 const DEFAULT_PAGE_JOBS = 100;
-/** A page ends with the job that takes its payloads above this size. */
-const PAGE_BYTES = 4 * 1024 * 1024;
-/** The most jobs that one transaction reads, with two operations for each. */
+/** The size limit of a page's payloads. The job that exceeds the limit is the last job of the page. */
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+/** The maximum number of jobs that one transaction reads. Each job takes two operations. */
 const JOBS_PER_READ = 32;
-/** The most keys that a search for running jobs reads at once, at each end. */
-const SCAN_KEYS = 2000;
+/** The maximum number of keys that the search for running jobs reads at once from each end of the key range. */
+const KEYS_PER_SCAN_MAX = 2000;
 
 export interface PageRequest {
-  /** The `next` of the page before. */
+  /** The cursor that the previous page returned as `next`. */
   readonly after?: string | undefined;
-  /** Default: 100. */
+  /** The maximum number of jobs on the page. Default: 100. */
   readonly limit?: number | undefined;
 }
 
 export interface RecordPage {
   readonly jobs: readonly JobRecord[];
-  /** Missing on the last page. */
+  /** The cursor of the next page. Missing on the last page. */
   readonly next?: string;
 }
 
-/** A job that belongs to a list. */
-interface Entry {
+/** A job that was found for a listing, before its payload is read. */
+interface ListedJob {
   readonly id: string;
   /** The job's sort key in the list, if that isn't its id. */
   readonly position?: string;
@@ -39,17 +39,17 @@ interface Entry {
   readonly taken?: StoredKey;
 }
 
-/** Returns the first `count` entries of a list from a position on. Its first read fixes the revision. */
-type FindEntries = (from: string, count: number, layout: QueueLayout, read: ReadRanges) => Promise<Entry[]>;
+/** Finds the first `count` jobs of a listing, starting at the sort key `from`. The first read pins the revision for all later reads. */
+type FindListedJobs = (from: string, count: number, layout: QueueLayout, read: ReadRanges) => Promise<ListedJob[]>;
 
-const FINDERS: Readonly<Record<JobState, FindEntries>> = {
+const JOB_FINDERS_BY_STATE: Readonly<Record<JobState, FindListedJobs>> = {
   waiting: findWaiting,
   delayed: findDelayed,
   running: findRunning,
   dead: findDead,
 };
 
-/** Returns jobs in the order of their ids, and delayed ones in the order of their times. */
+/** Reads one page of the jobs in a state. Jobs are sorted by id, except delayed jobs, which are sorted by due time. */
 export async function readPage(
   state: JobState,
   { after, limit = DEFAULT_PAGE_JOBS }: PageRequest,
@@ -62,24 +62,24 @@ export async function readPage(
   if (problem !== undefined) throw new RangeError(problem);
   const read = atOneRevision(store);
   const from = after === undefined ? "" : `${cursorPosition(after)}\0`;
-  const entries = await FINDERS[state](from, limit + 1, layout, read);
-  const pageEntries = entries.slice(0, limit);
+  const listedJobs = await JOB_FINDERS_BY_STATE[state](from, limit + 1, layout, read);
+  const jobsOnPage = listedJobs.slice(0, limit);
   const jobs: JobRecord[] = [];
   let bytes = 0;
-  let consumed = 0;
-  while (consumed < pageEntries.length && bytes <= PAGE_BYTES) {
-    for (const job of await readJobs(state, firstBatch(pageEntries.slice(consumed)), layout, read)) {
-      consumed += 1;
+  let jobsRead = 0;
+  while (jobsRead < jobsOnPage.length && bytes <= PAGE_BYTES_MAX) {
+    for (const job of await readJobs(state, firstBatch(jobsOnPage.slice(jobsRead)), layout, read)) {
+      jobsRead += 1;
       if (job === undefined) continue;
       jobs.push(job);
       bytes += job.value.length;
-      if (bytes > PAGE_BYTES) break;
+      if (bytes > PAGE_BYTES_MAX) break;
     }
   }
-  const last = entries[consumed - 1];
+  const last = listedJobs[jobsRead - 1];
   return {
     jobs,
-    ...(consumed < entries.length && { next: encodeCursor(state, last!.position ?? last!.id) }),
+    ...(jobsRead < listedJobs.length && { next: encodeCursor(state, last!.position ?? last!.id) }),
   };
 }
 
@@ -92,23 +92,27 @@ function atOneRevision(store: QueueStore): ReadRanges {
   };
 }
 
-/** Returns the leading entries that fit into one read. Most ids encode the size of their payloads. */
-function firstBatch(entries: readonly Entry[]): readonly Entry[] {
+/** Returns the first jobs of the list that fit into one read. Their payload sizes are estimated from their ids, most of which encode the size. */
+function firstBatch(listedJobs: readonly ListedJob[]): readonly ListedJob[] {
   let bytes = 0;
-  const end = entries.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? 0) > PAGE_BYTES);
-  return entries.slice(0, Math.min(JOBS_PER_READ, end < 0 ? Infinity : end + 1));
+  const end = listedJobs.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? 0) > PAGE_BYTES_MAX);
+  return listedJobs.slice(0, Math.min(JOBS_PER_READ, end < 0 ? Infinity : end + 1));
 }
 
-/** @returns `undefined` for an entry whose payload somebody has deleted. */
+/**
+ * Reads the records of the listed jobs.
+ *
+ * @returns `undefined` in place of a job whose payload was deleted.
+ */
 async function readJobs(
   state: JobState,
-  entries: readonly Entry[],
+  listedJobs: readonly ListedJob[],
   layout: QueueLayout,
   read: ReadRanges,
 ): Promise<(JobRecord | undefined)[]> {
   const parts = state === "dead" ? (["dead", "causes"] as const) : (["jobs", "excused"] as const);
-  const results = await read(entries.flatMap(({ id }) => parts.map((part) => layout.only(part, id))));
-  return entries.map(({ id, taken, untilMs }, index) => {
+  const results = await read(listedJobs.flatMap(({ id }) => parts.map((part) => layout.only(part, id))));
+  return listedJobs.map(({ id, taken, untilMs }, index) => {
     const [payload, metadata] = results.slice(2 * index, 2 * index + 2).map(({ keyValues }) => keyValues[0]);
     return payload && toJobRecord(id, { [parts[0]]: payload, [parts[1]]: metadata, taken }, untilMs);
   });
@@ -118,23 +122,23 @@ async function readJobs(
  * Finds the waiting jobs. These include the jobs of dead workers, which have no key in `ready` until a worker
  * requeues them.
  */
-async function findWaiting(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
+async function findWaiting(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
   const [ready, nested] = await read([
     { ...layout.between("ready", from), limit: count, keysOnly: true },
     layout.nested,
   ]);
   const entries = ready!.keyValues.map((key) => ({ id: layout.idOf("ready", key)! }));
-  const ids = { from, to: entries[count - 1]?.id, hasNested: layout.nestedCountOf(nested!) > 0 };
-  let abandoned = 0;
-  for await (const jobs of findAbandonedJobs(ids, layout, read)) {
+  const idRange = { from, to: entries[count - 1]?.id, hasNested: layout.nestedCountOf(nested!) > 0 };
+  let abandonedCount = 0;
+  for await (const jobs of findAbandonedJobs(idRange, layout, read)) {
     for (const job of jobs) entries.push({ id: layout.idOf("jobs", job)! });
-    abandoned += jobs.length;
-    if (abandoned >= count) break;
+    abandonedCount += jobs.length;
+    if (abandonedCount >= count) break;
   }
   return firstById(entries, count);
 }
 
-async function findDelayed(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
+async function findDelayed(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
   if (from >= AFTER_DIGITS) return [];
   const range = layout.between("delayed", from || "0", AFTER_DIGITS);
   const [delayed] = await read([{ ...range, limit: count, keysOnly: true }]);
@@ -144,17 +148,12 @@ async function findDelayed(...[from, count, layout, read]: Parameters<FindEntrie
   }));
 }
 
-/**
- * Running jobs share the part `taken` with the delayed ones, and only a key's lease tells them apart. A part
- * of their own would cost two more writes for each job. But their number is known, and they are usually among
- * the oldest or the newest jobs. So the search goes inward from both ends, and stops when it has found them
- * all.
- */
-async function findRunning(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
+/** Finds the running jobs. Running and delayed jobs both have a key in `taken`, and differ only in whether that key has a lease. A separate key for running jobs would cost two more writes for each job. But the number of running jobs is known, and they are usually among the oldest or the newest jobs. So the search scans inward from both ends, and stops when it has found them all. */
+async function findRunning(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
   const counts = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));
   const [taken, delayed] = await read(counts);
-  const running = taken!.count - delayed!.count;
-  const runningJobs = new Map<string, Entry>();
+  const runningCount = taken!.count - delayed!.count;
+  const runningJobs = new Map<string, ListedJob>();
   const collectRunning = (keys: readonly StoredKey[]): number => {
     const leased = keys.filter(({ lease }) => lease !== 0n);
     for (const key of leased) runningJobs.set(key.keyText, { id: layout.idOf("taken", key)!, taken: key });
@@ -162,29 +161,29 @@ async function findRunning(...[from, count, layout, read]: Parameters<FindEntrie
   };
   let remainingRange = layout.between("taken", from);
   let foundAtFront = 0;
-  for (let limit = count; ; limit = Math.min(SCAN_KEYS, 2 * limit)) {
-    const ends = [false, true].map((isDescending) => ({
+  for (let limit = count; ; limit = Math.min(KEYS_PER_SCAN_MAX, 2 * limit)) {
+    const readsFromBothEnds = [false, true].map((isDescending) => ({
       ...remainingRange,
       limit,
       keysOnly: true,
       isDescending,
     }));
-    const [front, back] = await read(ends);
+    const [front, back] = await read(readsFromBothEnds);
     foundAtFront += collectRunning(front!.keyValues);
     collectRunning(back!.keyValues);
-    if (foundAtFront >= count || runningJobs.size >= running || front!.count <= 2 * limit)
+    if (foundAtFront >= count || runningJobs.size >= runningCount || front!.count <= 2 * limit)
       return firstById([...runningJobs.values()], count);
     remainingRange = { start: successorOf(front!.keyValues.at(-1)!.key), end: back!.keyValues.at(-1)!.key };
   }
 }
 
-async function findDead(...[from, count, layout, read]: Parameters<FindEntries>): Promise<Entry[]> {
+async function findDead(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
   const [dead] = await read([{ ...layout.between("dead", from), limit: count, keysOnly: true }]);
   return dead!.keyValues.map((key) => ({ id: layout.idOf("dead", key)! }));
 }
 
-/** Returns the first `count` entries by id, sorted bytewise as in the store. */
-function firstById(entries: readonly Entry[], count: number): Entry[] {
+/** Returns the first `count` jobs by id, sorted bytewise as in the store. */
+function firstById(entries: readonly ListedJob[], count: number): ListedJob[] {
   return entries
     .map((entry) => ({ entry, hex: encodeUtf8(entry.id).toHex() }))
     .sort((left, right) => (left.hex < right.hex ? -1 : 1))

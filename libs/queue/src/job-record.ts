@@ -4,14 +4,14 @@ import type { StoredKey } from "./queue-store";
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 
-/** The state of a job. That of a worker which has died is "waiting". */
+/** The state of a job. A job whose worker has died is "waiting". */
 export type JobState = "waiting" | "delayed" | "running" | "dead";
 
-/** A job as a look-up has found it. A field that doesn't apply is missing. */
+/** The result of looking up a job. A field that doesn't apply is missing. */
 export interface JobRecord {
   /** The id that `add` has returned. */
   readonly id: string;
-  /** The id in the job's keys. Unlike a chosen `id`, it means only this job. */
+  /** The id that is stored in the job's keys. Several jobs can share a caller-chosen `id`, but not this id. */
   readonly uniqueId: string;
   readonly state: JobState;
   /** The payload. */
@@ -20,7 +20,7 @@ export interface JobRecord {
   readonly payload: StoredKey;
   /** All keys of the job that were read. */
   readonly keys: Partial<JobKeys>;
-  /** The attempts that it has used, a running one included. Missing for a dead job without a `reason`. */
+  /** The number of attempts that the job has used, including a running attempt. Missing for a dead job without a `reason`. */
   readonly attempts?: number;
   /** When a delayed job is due. */
   readonly dueTime?: Date;
@@ -28,7 +28,7 @@ export interface JobRecord {
   readonly reason?: string;
   /** The stack trace of a dead job's last error. */
   readonly stack?: string;
-  /** When a dead job was given up, by the clock of that worker. */
+  /** When a dead job was given up, by the clock of the worker that gave it up. */
   readonly time?: Date;
 }
 

@@ -1,5 +1,4 @@
-// A store on etcd's HTTP/JSON API, for browsers. There bytes are base64, 64-bit numbers are strings, and
-// zeros are left out.
+// A queue store that uses etcd's HTTP/JSON API, for browsers. In that API, bytes are base64, 64-bit numbers are strings, and fields that are zero are omitted.
 import { encodeUtf8 } from "./queue-layout";
 import type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";
 
@@ -18,7 +17,7 @@ interface TxnJson {
   }[];
 }
 
-/** A job changes only a few times in its life, so a conflict seldom repeats. */
+/** How often a transaction is tried when it conflicts. A job changes only a few times in its life, so a conflict seldom repeats. */
 const ATTEMPTS_MAX = 10;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -61,10 +60,10 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
   return store;
 }
 
-/** One attempt of a transaction. Its reads show one revision, and what it has written before. */
+/** One attempt of an optimistic transaction. All its reads see the same revision, plus the transaction's own earlier writes. */
 class JsonTransaction implements JobTransaction {
   readonly #reads = new Map<string, Promise<StoredKey | undefined>>();
-  /** `undefined` deletes the key. */
+  /** The buffered writes, by key. The value `undefined` deletes the key. */
   readonly #writes = new Map<string, Uint8Array | undefined>();
   #revision: Promise<number> | undefined;
 
@@ -87,9 +86,7 @@ class JsonTransaction implements JobTransaction {
     this.#writes.set(key, undefined);
   }
 
-  /**
-   * Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none.
-   */
+  /** Builds the txn request that performs the buffered writes if none of the keys that were read has changed. Returns `undefined` if there are no writes. */
   async request(): Promise<object | undefined> {
     if (this.#writes.size === 0) return undefined;
     const compare = [...this.#reads].map(async ([key, storedKey]) =>
@@ -105,7 +102,7 @@ class JsonTransaction implements JobTransaction {
       this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
     if (this.#revision === undefined) {
       this.#revision = result.then(({ revision }) => revision);
-      this.#revision.catch(() => undefined); // this call reports the failure
+      this.#revision.catch(() => undefined); // prevents an unhandled rejection; the `await` below throws the error
     }
     return (await result).results[0]!.keyValues[0];
   }
@@ -129,8 +126,8 @@ function rangeJson(read: Read, revision: number): object {
   };
 }
 
-function unchangedCompareJson(key: string, seen: StoredKey | undefined): object {
-  return { key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: seen?.modRevision ?? 0 };
+function unchangedCompareJson(key: string, versionRead: StoredKey | undefined): object {
+  return { key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: versionRead?.modRevision ?? 0 };
 }
 
 function writeJson(key: string, value: Uint8Array | undefined): object {

@@ -1,9 +1,7 @@
-// A cursor tells where the next page of a list begins. People copy it, and any text would be a valid
-// position. So it holds its state and its length too: a cut or mistaken cursor must not look like the end of
-// the list.
+// A cursor tells where the next page of a job list begins. People copy cursors by hand, and any text would be a valid position. So a cursor also contains the job state and the length of the position. Otherwise a truncated or wrong cursor could look like the end of the list.
 import type { JobState } from "./job-record";
 
-/** Returns the cursor of the page behind a position. */
+/** Returns the cursor for the page that starts after `position`. */
 export function encodeCursor(state: JobState, position: string): string {
   return `${state}:${position.length}:${position}`;
 }

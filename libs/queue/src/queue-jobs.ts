@@ -9,7 +9,7 @@ import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
 export const PAUSE_CAVEAT_TEXT =
   "Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.";
 
-/** The jobs of a queue by their state, at one revision. */
+/** The number of a queue's jobs in each state, at one revision. */
 export interface QueueSummary extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean;
 }
@@ -33,14 +33,14 @@ export class QueueJobs {
 
   async summary(): Promise<QueueSummary> {
     const { layout } = this;
-    const pause = { start: encodeUtf8(layout.pauseKey) };
-    const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pause];
-    const counts = ranges.map((range) => ({ ...range, countOnly: true }));
-    const { results } = await this.store.read([...counts, layout.nested]);
-    const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauses = 0] = results.map(({ count }) => count);
+    const pauseKeyRange = { start: encodeUtf8(layout.pauseKey) };
+    const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pauseKeyRange];
+    const countRequests = ranges.map((range) => ({ ...range, countOnly: true }));
+    const { results } = await this.store.read([...countRequests, layout.nested]);
+    const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauseKeyCount = 0] = results.map(({ count }) => count);
     const running = Math.max(0, taken - delayed);
     const waiting = Math.max(0, jobs - layout.nestedCountOf(results.at(-1)!) - running - delayed);
-    return { waiting, delayed, running, dead, isPaused: pauses > 0 };
+    return { waiting, delayed, running, dead, isPaused: pauseKeyCount > 0 };
   }
 
   list(state: JobState, request: PageRequest = {}): Promise<RecordPage> {
@@ -77,10 +77,7 @@ export class QueueJobs {
     return this.#change(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
   }
 
-  /**
-   * Lets the oldest dead job with this id wait again. A payload just below the size limit of requests is
-   * copied first.
-   */
+  /** Moves the oldest dead job with this id back into the queue. If the payload is so large that the transaction exceeds the request size limit, the payload is first copied by a separate request. */
   async retry(id: string): Promise<boolean> {
     const { layout, store } = this;
     let dead: StoredKey | undefined;
@@ -94,8 +91,7 @@ export class QueueJobs {
     }
     const uniqueId = layout.idOf("dead", dead)!;
     if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
-    // To workers the copy looks like an abandoned job. So they complete this step if it fails, and may also
-    // get there first.
+    // To workers, the copied payload looks like an abandoned job. So a worker completes the retry if the following transaction fails, and a worker may also complete it first.
     await this.#change(
       uniqueId,
       "newest",
@@ -105,7 +101,7 @@ export class QueueJobs {
   }
 
   /**
-   * Stops all takes. Running jobs finish.
+   * Pauses the queue: workers take no new jobs. Running jobs finish.
    *
    * @returns False if the queue was paused already.
    */

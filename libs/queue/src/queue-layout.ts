@@ -36,35 +36,28 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/**
- * The suffix after the queue's name in the key that marks it as paused. No chosen id has this key, because
- * their slashes are escaped. A key outside the parts would look like a job to the workers of `app`, if it
- * were that of the queue `app/jobs`.
- */
+/** The suffix, after the queue's name, of the key that marks the queue as paused. No caller-chosen id can collide with this key, because slashes in such ids are escaped. The key is under `names/` because of nested queues: any other new key of the queue `app/jobs` would look like a job to the workers of the queue `app`. */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
 /** A string that sorts after all ids that begin with a digit. */
 export const AFTER_DIGITS = ":";
-/**
- * Matches a key of a nested queue: one whose name lies among the keys of another, as `app/jobs` does among
- * those of `app`.
- */
+/** Matches a key of a nested queue. A queue is nested if its keys lie within the key range of another queue: for example, `app/jobs` is nested in `app`. */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
-/** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
+/** The number of digits to which a time in milliseconds since 1970 is padded. Padded times sort correctly as text. */
 const TIME_DIGITS = 16;
 
 const encoder = new TextEncoder();
 
 /** Builds and parses the keys of one queue. Programs in other languages use the same layout. */
 export class QueueLayout {
-  /** The key that exists while the queue is paused. Each take requires that it is missing. */
+  /** The key that exists while the queue is paused. A worker can take a job only while this key is missing. */
   readonly pauseKey: string;
 
   constructor(readonly name: string) {
     this.pauseKey = `${name}${PAUSE_SUFFIX}`;
   }
 
-  /** Returns the key of a job in one part, or the part's prefix without an id. */
+  /** Returns a job's key `NAME/PART/ID`. Without an id, returns the prefix `NAME/PART/`. */
   of(part: Part, id = ""): string {
     return `${this.name}/${part}/${id}`;
   }
@@ -79,26 +72,26 @@ export class QueueLayout {
   }
 
   /**
-   * Returns the keys of a part from one id on.
+   * Returns the range of the keys under `NAME/PART/` whose ids are `from` or greater.
    *
-   * @param to The first id that is left out. Default: none.
+   * @param to The exclusive end of the ids. Default: no end.
    */
   between(part: Part, from: string, to?: string): KeyRange {
     const end = to === undefined ? `${this.name}/${part}0` : this.of(part, to);
     return { start: encodeUtf8(this.of(part, from)), end: encodeUtf8(end) };
   }
 
-  /** The keys of `delayed`, without those of a queue that has this part in its name. */
+  /** The range of the keys under `NAME/delayed/`. It excludes the keys of a nested queue named `NAME/delayed`. */
   get delays(): KeyRange {
     return this.between("delayed", "0", AFTER_DIGITS);
   }
 
-  /** Returns the id of a key, or `undefined` if the key is not of this part. */
+  /** Returns the job id in a key, or `undefined` if the key is not under `NAME/PART/`. */
   idOf(part: Part, { keyText }: StoredKey): string | undefined {
     const start = this.of(part);
     if (!keyText.startsWith(start)) return undefined;
     const id = keyText.slice(start.length);
-    // Such an id would name another key, so workers would try to take it for ever.
+    // An id with invalid UTF-8 would encode back to a different key, so workers would try to take the job for ever.
     if (id.includes("\uFFFD")) throw this.refusal(`the id of a job must be UTF-8: ${keyText}`);
     if (NESTED_KEY.test(id))
       throw this.refusal(
@@ -107,9 +100,7 @@ export class QueueLayout {
     return id;
   }
 
-  /**
-   * Finds the keys that a queue such as `NAME/jobs` has in `jobs`. {@link nestedCountOf} reads the result.
-   */
+  /** The read request that finds the keys of a nested queue, such as `NAME/jobs`, among this queue's keys in `jobs`. Pass its result to {@link nestedCountOf}. */
   get nested(): Read {
     return { ...this.between("jobs", AFTER_DIGITS), limit: 1, keysOnly: true };
   }
@@ -118,7 +109,7 @@ export class QueueLayout {
     return NESTED_KEY.test(keyValues[0]?.keyText.slice(this.of("jobs").length) ?? "") ? count : 0;
   }
 
-  /** Returns the key that keeps a job from being taken before a time of {@link formatDueTime}. */
+  /** Returns the key that delays a job until `time`. The time is a result of {@link formatDueTime}. */
   delayedUntil(time: string, id: string): string {
     return this.of("delayed", `${time}/${id}`);
   }
@@ -128,7 +119,7 @@ export class QueueLayout {
     return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
   }
 
-  /** Returns the key in `names` that points to a job with a chosen id, or `undefined` if the job has none. */
+  /** Returns the key in `names` for a job's caller-chosen id, or `undefined` if the job has no such id. */
   nameOf(id: string): string | undefined {
     const chosen = chosenPartOf(id);
     return chosen === undefined ? undefined : this.of("names", chosen);

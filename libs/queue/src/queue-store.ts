@@ -1,5 +1,4 @@
-// What the operations on jobs need from a store. The client library has one implementation, and json-store.ts
-// another.
+// The interface that the job operations need from a key-value store. One implementation is in the client library, and another is in json-store.ts.
 
 /** One version of a key. */
 export interface StoredKey {
@@ -36,11 +35,11 @@ export interface Read extends KeyRange {
 /** The result of a {@link Read}. */
 export interface Found {
   readonly keyValues: readonly StoredKey[];
-  /** The number of keys in the range, also those above the limit. */
+  /** The total number of keys in the range, including keys that `limit` has cut off. */
   readonly count: number;
 }
 
-/** Reads and writes keys. The writes take effect together, and only if no key has changed that was read. */
+/** An optimistic transaction. Its writes take effect atomically, and only if none of the keys that it read has changed. */
 export interface JobTransaction {
   get(key: string): Promise<StoredKey | undefined>;
   put(key: string, value: string | Uint8Array): void;
@@ -51,7 +50,7 @@ export interface QueueStore {
   /**
    * Reads ranges at one revision.
    *
-   * @param revision Default: the current one, which the result tells.
+   * @param revision Default: the current revision, which the result reports.
    */
   read(
     reads: readonly Read[],

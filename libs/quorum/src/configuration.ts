@@ -7,12 +7,9 @@ import type { ByRole, MemberRole } from "./member-role";
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];
-  /**
-   * The witness key of `incoming`: the address of its object in the witness's store. Only an even set has
-   * one, and no other set has ever had the same key.
-   */
+  /** The key of the object in the witness store that half of the `incoming` voters may claim to break a tie. Only a set with an even number of voters has such a key, and a key is never reused for another set. */
   readonly incomingObject?: string;
-  /** The witness key of `outgoing`. */
+  /** Like `incomingObject`, for the `outgoing` voters. */
   readonly outgoingObject?: string;
 }
 

@@ -1,21 +1,15 @@
-/**
- * Returns the size of a majority of so many voters. Any two majorities share a voter, and all of Raft's
- * safety rests on that.
- */
-export function majorityOf(voters: number): number {
-  return (voters >> 1) + 1;
+/** Returns the size of a majority of `voterCount` voters. Any two majorities share a voter, and all of Raft's safety rests on that. */
+export function majorityOf(voterCount: number): number {
+  return (voterCount >> 1) + 1;
 }
 
-/**
- * Returns the fewest voters that can serve. With an open witness any half is enough, which is the majority of
- * one voter less.
- */
-export function neededVoters(voters: number, hasWitness: boolean): number {
-  return majorityOf(voters - Number(hasWitness));
+/** Returns the minimum number of voters that the cluster needs to serve requests. With an unclaimed witness, any half of the voters is enough, which equals the majority of a cluster with one voter less. */
+export function neededVoters(voterCount: number, hasWitness: boolean): number {
+  return majorityOf(voterCount - Number(hasWitness));
 }
 
-export function isMajority(count: number, voters: number): boolean {
-  return count >= majorityOf(voters);
+export function isMajority(count: number, voterCount: number): boolean {
+  return count >= majorityOf(voterCount);
 }
 
 /**
@@ -29,18 +23,15 @@ export function isHalf<Voter>(subset: readonly Voter[], voters: readonly Voter[]
   );
 }
 
-/** Whether the voters that `counts` selects are a majority of `voters`. An empty set has no majority. */
+/** Whether the voters that `isIncluded` selects are a majority of `voters`. An empty set has no majority. */
 export function includesMajority<Voter>(
   voters: readonly Voter[],
-  counts: (voter: Voter) => boolean,
+  isIncluded: (voter: Voter) => boolean,
 ): boolean {
-  return isMajority(voters.filter((voter) => counts(voter)).length, voters.length);
+  return isMajority(voters.filter((voter) => isIncluded(voter)).length, voters.length);
 }
 
-/**
- * Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already,
- * the result is minus the number of missing voters.
- */
-export function toleratedFailures(up: number, voters: number): number {
-  return up - majorityOf(voters);
+/** Returns how many of the live voters may fail before the majority is lost. If the majority is lost already, the result is minus the number of missing voters. */
+export function toleratedFailures(liveCount: number, voterCount: number): number {
+  return liveCount - majorityOf(voterCount);
 }

@@ -10,19 +10,16 @@ export type MemberRole = "voter" | "learner";
 /** A table with one value for each role. */
 export type ByRole<Value> = Readonly<Record<MemberRole, Value>>;
 
-const VOTES: ByRole<boolean> = { voter: true, learner: false };
+const HAS_VOTE_BY_ROLE: ByRole<boolean> = { voter: true, learner: false };
 
 /** Whether the member counts in elections, commits and confirmations of reads. */
 export function hasVote({ role }: { readonly role: MemberRole }): boolean {
-  return VOTES[role];
+  return HAS_VOTE_BY_ROLE[role];
 }
 
 const LEARNER_FLAGS: ByRole<boolean> = { voter: false, learner: true };
 
-/**
- * etcd's API, the messages between members and the stored formats have one flag in place of a role. Returns
- * that flag.
- */
+/** Converts a role to the `isLearner` flag. etcd's API, the messages between members and the stored formats have this flag in place of a role. */
 export function isLearnerRole(role: MemberRole): boolean {
   return LEARNER_FLAGS[role];
 }

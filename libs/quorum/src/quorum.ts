@@ -14,11 +14,7 @@ export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/**
- * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be
- * committed; for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but
- * without sorting.
- */
+/** Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed. For acknowledged heartbeat rounds, it is the round that is confirmed. Takes O(n^2) for n voters, but voters are few, and no sorting is needed. */
 export function quorumValue<Id>(
   configuration: VoterSets<Id>,
   valueOf: (member: Id) => number,
@@ -55,38 +51,38 @@ export function voteResult<Id>(
 }
 
 /**
- * Whether the members that `counts` selects can commit an entry and elect a leader without any other member.
+ * Whether the members that `isIncluded` selects can commit an entry and elect a leader without any other member.
  */
 export function isQuorum<Id>(
   configuration: VoterSets<Id>,
-  counts: (member: Id) => boolean,
+  isIncluded: (member: Id) => boolean,
   claims?: Claims<Id>,
 ): boolean {
-  return voteResult(configuration, counts, claims) === "won";
+  return voteResult(configuration, isIncluded, claims) === "won";
 }
 
 /**
- * Whether the members that `counts` selects are a quorum, or would be one if they got the witness claims that
+ * Whether the members that `isIncluded` selects are a quorum, or would be one if they got the witness claims that
  * they need.
  */
-export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+export function couldBeQuorum<Id>(configuration: VoterSets<Id>, isIncluded: (member: Id) => boolean): boolean {
   return (
-    couldBeQuorumOfSet(configuration.incoming, configuration.incomingObject, counts) &&
-    couldBeQuorumOfSet(configuration.outgoing, configuration.outgoingObject, counts)
+    couldBeQuorumOfSet(configuration.incoming, configuration.incomingObject, isIncluded) &&
+    couldBeQuorumOfSet(configuration.outgoing, configuration.outgoingObject, isIncluded)
   );
 }
 
 /**
- * Whether every quorum of each voter set contains a member that `counts` selects, whichever half may claim
+ * Whether every quorum of each voter set contains a member that `isIncluded` selects, whichever half may claim
  * the set's witness object.
  */
 export function intersectsEveryQuorum<Id>(
   configuration: VoterSets<Id>,
-  counts: (member: Id) => boolean,
+  isIncluded: (member: Id) => boolean,
 ): boolean {
-  const isOther = (member: Id): boolean => !counts(member);
+  const isExcluded = (member: Id): boolean => !isIncluded(member);
   const intersects = (voters: readonly Id[], witnessKey: string | undefined): boolean =>
-    voters.length === 0 || !couldBeQuorumOfSet(voters, witnessKey, isOther);
+    voters.length === 0 || !couldBeQuorumOfSet(voters, witnessKey, isExcluded);
   return (
     intersects(configuration.incoming, configuration.incomingObject) &&
     intersects(configuration.outgoing, configuration.outgoingObject)
@@ -96,9 +92,9 @@ export function intersectsEveryQuorum<Id>(
 function couldBeQuorumOfSet<Id>(
   voters: readonly Id[],
   witnessKey: string | undefined,
-  counts: (member: Id) => boolean,
+  isIncluded: (member: Id) => boolean,
 ): boolean {
-  const count = voters.filter((voter) => counts(voter)).length;
+  const count = voters.filter((voter) => isIncluded(voter)).length;
   return voters.length === 0 || count >= neededVoters(voters.length, witnessKey !== undefined);
 }
 
@@ -111,25 +107,25 @@ function claimedHalf<Id>(
 
 function valueInSet<Id>(
   voters: readonly Id[],
-  half: readonly Id[] | undefined,
+  claimingHalf: readonly Id[] | undefined,
   valueOf: (member: Id) => number,
 ): number {
   const byMajority = majorityValue(voters, valueOf);
-  if (half === undefined) return byMajority;
+  if (claimingHalf === undefined) return byMajority;
   return Math.max(
     byMajority,
-    half.reduce((least, member) => Math.min(least, valueOf(member)), Infinity),
+    claimingHalf.reduce((least, member) => Math.min(least, valueOf(member)), Infinity),
   );
 }
 
 function voteInSet<Id>(
   voters: readonly Id[],
-  half: readonly Id[] | undefined,
+  claimingHalf: readonly Id[] | undefined,
   voteOf: (member: Id) => boolean | undefined,
 ): VoteResult {
   const byMajority = majorityVote(voters, voteOf);
-  if (half === undefined || byMajority === "won") return byMajority;
-  const votes = half.map((member) => voteOf(member));
+  if (claimingHalf === undefined || byMajority === "won") return byMajority;
+  const votes = claimingHalf.map((member) => voteOf(member));
   if (votes.includes(false)) return byMajority;
   return votes.includes(undefined) ? "pending" : "won";
 }
@@ -141,9 +137,9 @@ function majorityValue<Id>(voters: readonly Id[], valueOf: (member: Id) => numbe
   const values = voters.map(valueOf);
   for (const value of values) {
     if (value <= best) continue;
-    let reached = 0;
-    for (const other of values) if (other >= value) reached += 1;
-    if (reached >= majority) best = value;
+    let votersAtOrAbove = 0;
+    for (const other of values) if (other >= value) votersAtOrAbove += 1;
+    if (votersAtOrAbove >= majority) best = value;
   }
   return best;
 }

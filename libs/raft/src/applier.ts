@@ -4,10 +4,7 @@ import { entrySize } from "./log/entry-size";
 import type { RaftLog } from "./log/raft-log";
 import type { LogIndex } from "./types";
 
-/**
- * The most `apply` batches that may be outstanding: one is applied while the next one waits. Small batches
- * don't count as long as they are smaller than one full batch together, because the shell may join them.
- */
+/** The maximum number of outstanding `apply` batches: one batch is applied while the next waits. More batches are allowed while their total size is below that of one full batch, because the shell (the I/O layer) may merge them. */
 const APPLIES_OUTSTANDING_MAX = 2;
 
 /**
@@ -15,14 +12,14 @@ const APPLIES_OUTSTANDING_MAX = 2;
  * commit. Hands over nothing while the state is corrupt or while a snapshot replaces it.
  */
 export class Applier {
-  readonly #bytesMax: number;
+  readonly #batchBytesMax: number;
   readonly #log: RaftLog;
-  #applied: LogIndex;
-  #dispatched: LogIndex;
+  #appliedIndex: LogIndex;
+  #dispatchedIndex: LogIndex;
   #isStateIntact: boolean;
   #isPaused = false;
-  /** The batches that aren't reported as applied yet, each with the bytes that were handed over before it. */
-  readonly #outstanding = new Deque<{ readonly last: LogIndex; readonly bytesBefore: number }>();
+  /** The batches that aren't reported as applied yet. `bytesBefore` is the value of `#bytesDispatched` before the batch was dispatched. */
+  readonly #outstandingBatches = new Deque<{ readonly last: LogIndex; readonly bytesBefore: number }>();
   #bytesDispatched = 0;
 
   constructor(
@@ -30,15 +27,15 @@ export class Applier {
     applied: LogIndex,
     dependencies: { readonly log: RaftLog },
   ) {
-    this.#bytesMax = options.applyBytesMax;
+    this.#batchBytesMax = options.applyBytesMax;
     this.#log = dependencies.log;
-    this.#applied = applied;
-    this.#dispatched = applied;
+    this.#appliedIndex = applied;
+    this.#dispatchedIndex = applied;
     this.#isStateIntact = applied >= dependencies.log.compacted.index;
   }
 
   get applied(): LogIndex {
-    return this.#applied;
+    return this.#appliedIndex;
   }
 
   /**
@@ -46,36 +43,33 @@ export class Applier {
    */
   takeApplyEffect(): RaftEffect | undefined {
     if (!this.#isStateIntact) return undefined;
-    const to = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
-    if (this.#dispatched >= to) return undefined;
-    if (this.#isBusy) return undefined;
-    const entries = this.#log.entries((this.#dispatched + 1) as LogIndex, to, this.#bytesMax);
+    const lastApplicableIndex = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
+    if (this.#dispatchedIndex >= lastApplicableIndex) return undefined;
+    if (this.#hasTooManyOutstanding) return undefined;
+    const entries = this.#log.entries((this.#dispatchedIndex + 1) as LogIndex, lastApplicableIndex, this.#batchBytesMax);
     if (entries === undefined) return undefined; // the log is fetching them
     const last = entries[entries.length - 1]!.index;
-    invariant(entries[0]!.index === this.#dispatched + 1, "entries are applied without a gap", {
-      handed: this.#dispatched,
+    invariant(entries[0]!.index === this.#dispatchedIndex + 1, "entries are applied without a gap", {
+      handed: this.#dispatchedIndex,
     });
-    invariant(last <= to, "only committed and durable entries are applied", { last, to });
-    this.#dispatched = last;
-    if (!this.#isPaused) this.#outstanding.push({ last, bytesBefore: this.#bytesDispatched });
+    invariant(last <= lastApplicableIndex, "only committed and durable entries are applied", { last, to: lastApplicableIndex });
+    this.#dispatchedIndex = last;
+    if (!this.#isPaused) this.#outstandingBatches.push({ last, bytesBefore: this.#bytesDispatched });
     for (const entry of entries) this.#bytesDispatched += entrySize(entry);
     return { kind: "apply", entries };
   }
 
-  /**
-   * The state machine can't apply the entry after `applied`. Later entries are still handed over, because the
-   * log may decide later what happens to this entry. None of them is applied before `unpause`.
-   */
+  /** Records that the state machine can't apply the entry after `applied`. Later entries are still dispatched to be read, because one of them may decide what happens to the blocked entry. No entry is applied before `unpause`. */
   pause(): void {
     this.#isPaused = true;
-    this.#outstanding.drain();
+    this.#outstandingBatches.drain();
   }
 
-  /** Hands everything after `applied` over again, this time to be applied. */
+  /** Ends a pause. All entries after `applied` are dispatched again, this time to be applied. */
   unpause(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#dispatched = this.#applied;
+    this.#dispatchedIndex = this.#appliedIndex;
   }
 
   /** Stops handing over entries, because the log now starts after a snapshot that will replace the state. */
@@ -86,33 +80,33 @@ export class Applier {
 
   /** Continues after the snapshot at `index` has replaced the state. */
   resume(index: LogIndex): void {
-    invariant(index >= this.#dispatched, "a snapshot does not take the state back", {
+    invariant(index >= this.#dispatchedIndex, "a snapshot does not take the state back", {
       index,
-      handed: this.#dispatched,
+      handed: this.#dispatchedIndex,
     });
-    this.#applied = index;
-    this.#dispatched = index;
-    this.#outstanding.drain();
+    this.#appliedIndex = index;
+    this.#dispatchedIndex = index;
+    this.#outstandingBatches.drain();
     this.#isPaused = false;
     this.#isStateIntact = true;
   }
 
   /** Records that the state machine has applied everything up to `index`. */
   reportApplied(index: LogIndex): void {
-    invariant(index <= this.#dispatched, "only entries that were handed over are applied", {
+    invariant(index <= this.#dispatchedIndex, "only entries that were handed over are applied", {
       index,
-      handed: this.#dispatched,
+      handed: this.#dispatchedIndex,
     });
-    invariant(index >= this.#applied, "the applied index never moves back", {
+    invariant(index >= this.#appliedIndex, "the applied index never moves back", {
       index,
-      applied: this.#applied,
+      applied: this.#appliedIndex,
     });
-    this.#applied = index;
-    while ((this.#outstanding.peek()?.last ?? Infinity) <= index) this.#outstanding.shift();
+    this.#appliedIndex = index;
+    while ((this.#outstandingBatches.peek()?.last ?? Infinity) <= index) this.#outstandingBatches.shift();
   }
 
-  get #isBusy(): boolean {
-    if (this.#outstanding.size < APPLIES_OUTSTANDING_MAX) return false;
-    return this.#bytesDispatched - this.#outstanding.peek()!.bytesBefore >= this.#bytesMax;
+  get #hasTooManyOutstanding(): boolean {
+    if (this.#outstandingBatches.size < APPLIES_OUTSTANDING_MAX) return false;
+    return this.#bytesDispatched - this.#outstandingBatches.peek()!.bytesBefore >= this.#batchBytesMax;
   }
 }

@@ -3,16 +3,12 @@ export interface ForwardLimits {
   readonly timeoutTicks: number;
 }
 
-/**
- * Reads on a member that isn't the leader. It forwards them to the leader in batches, one batch at a time.
- * Reads that arrive meanwhile join the next batch, so the leader's load does not grow with the number of
- * reads.
- */
+/** The read-index requests of a member that isn't the leader. They are forwarded to the leader in batches, one batch at a time. Reads that arrive meanwhile join the next batch, so the leader's load does not grow with the number of reads. */
 export class ForwardedReads {
   readonly #limits: ForwardLimits;
-  readonly #nextId: () => number;
-  #waiting: number[] = [];
-  #inFlight: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
+  readonly #nextBatchId: () => number;
+  #queuedReadIds: number[] = [];
+  #batchInFlight: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
 
   /**
    * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a
@@ -20,34 +16,38 @@ export class ForwardedReads {
    */
   constructor(limits: ForwardLimits, dependencies: { readonly nextId: () => number }) {
     this.#limits = limits;
-    this.#nextId = dependencies.nextId;
+    this.#nextBatchId = dependencies.nextId;
   }
 
   get pending(): number {
-    return this.#waiting.length + (this.#inFlight?.reads.length ?? 0);
+    return this.#queuedReadIds.length + (this.#batchInFlight?.reads.length ?? 0);
   }
 
-  /** @returns False if too many reads are pending. */
+  /**
+   * Queues a read for the next batch.
+   *
+   * @returns False if too many reads are pending.
+   */
   add(id: number): boolean {
     if (this.pending >= this.#limits.pendingMax) return false;
-    this.#waiting.push(id);
+    this.#queuedReadIds.push(id);
     return true;
   }
 
   /** Returns the id of a batch to forward now, if one is due. */
   begin(): number | undefined {
-    if (this.#inFlight !== undefined || this.#waiting.length === 0) return undefined;
-    const id = this.#nextId();
-    this.#inFlight = { id, reads: this.#waiting, ticks: 0 };
-    this.#waiting = [];
+    if (this.#batchInFlight !== undefined || this.#queuedReadIds.length === 0) return undefined;
+    const id = this.#nextBatchId();
+    this.#batchInFlight = { id, reads: this.#queuedReadIds, ticks: 0 };
+    this.#queuedReadIds = [];
     return id;
   }
 
   /** Returns the reads in batch `id`, or none if that batch has already timed out or was answered. */
   completeBatch(id: number): readonly number[] {
-    if (this.#inFlight?.id !== id) return [];
-    const { reads } = this.#inFlight;
-    this.#inFlight = undefined;
+    if (this.#batchInFlight?.id !== id) return [];
+    const { reads } = this.#batchInFlight;
+    this.#batchInFlight = undefined;
     return reads;
   }
 
@@ -57,16 +57,16 @@ export class ForwardedReads {
    * @returns The reads of a batch that got no response in time.
    */
   tick(): readonly number[] {
-    if (this.#inFlight === undefined) return [];
-    this.#inFlight.ticks += 1;
-    return this.#inFlight.ticks < this.#limits.timeoutTicks ? [] : this.completeBatch(this.#inFlight.id);
+    if (this.#batchInFlight === undefined) return [];
+    this.#batchInFlight.ticks += 1;
+    return this.#batchInFlight.ticks < this.#limits.timeoutTicks ? [] : this.completeBatch(this.#batchInFlight.id);
   }
 
   /** Removes and returns all pending reads, because the leader or the term changed. */
   drain(): readonly number[] {
-    const reads = [...(this.#inFlight?.reads ?? []), ...this.#waiting];
-    this.#inFlight = undefined;
-    this.#waiting = [];
+    const reads = [...(this.#batchInFlight?.reads ?? []), ...this.#queuedReadIds];
+    this.#batchInFlight = undefined;
+    this.#queuedReadIds = [];
     return reads;
   }
 }

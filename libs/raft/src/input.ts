@@ -10,15 +10,11 @@ import type {
   Term,
 } from "./types";
 
-/** An event that the core handles. Each one is handled completely before the next. */
+/** An event that the Raft core handles. Each input is handled completely before the next. */
 export type RaftInput =
   /** One unit of logical time has passed, normally a tenth of the minimum election timeout. */
   | { readonly kind: "tick" }
-  /**
-   * A message arrived. `incarnation` counts the sender's starts. If it is higher than before, the sender may
-   * have lost unsynced entries, so what was known about it is forgotten. Messages with a lower one are
-   * ignored.
-   */
+  /** A message arrived. `incarnation` counts the sender's restarts. If it is higher than before, the sender may have lost unsynced entries, so the core forgets what it knew about the sender. Messages from a lower incarnation are ignored. */
   | {
       readonly kind: "receive";
       readonly from: MemberId;
@@ -31,10 +27,7 @@ export type RaftInput =
    * committed.
    */
   | { readonly kind: "propose"; readonly id: number; readonly expectedTerm: Term; readonly data: Uint8Array }
-  /**
-   * Like `propose`, for an entry that changes the membership. The core does not read `data`. It must not be
-   * empty: an empty configuration entry ends a joint configuration, and only leaders add it.
-   */
+  /** Like `propose`, for an entry that changes the membership. The core does not read `data`, but `data` must not be empty: an empty configuration entry ends a joint configuration, and only the leader itself appends such an entry. */
   | {
       readonly kind: "propose-configuration";
       readonly id: number;
@@ -55,24 +48,16 @@ export type RaftInput =
    * required if a configuration entry was applied, even one that changed nothing.
    */
   | { readonly kind: "applied"; readonly index: LogIndex; readonly configuration?: Configuration }
-  /**
-   * The state machine can't apply the entry after the applied index. The core still hands over the later
-   * entries, to be read but not applied. After `apply-resumed` it hands them over again. The shell repeats
-   * this input when it has read more: `changes` counts the entries after the applied index, up to `readUpTo`,
-   * that change the voters.
-   */
+  /** The state machine can't apply the entry after the applied index. The core still dispatches the later entries, which the shell reads but doesn't apply. After `apply-resumed` the core dispatches them again. The shell repeats this input whenever it has read further. `changes` is the number of voter changes between the applied index and `readUpTo`. */
   | { readonly kind: "apply-paused"; readonly readUpTo: LogIndex; readonly changes: number }
   | { readonly kind: "apply-resumed" }
-  /**
-   * This member can't continue from its own state, but the leader can. The member asks for a snapshot, even
-   * if its log is complete. Only while it can't apply entries: `apply-resumed` withdraws the request.
-   */
+  /** This member can't apply further entries to its own state, but the leader can. So the member asks the leader for a snapshot, even if its log is complete. Valid only while applying is paused: `apply-resumed` withdraws the request. */
   | { readonly kind: "snapshot-wanted" }
   /** The state up to `index` survives a power loss, so a restart doesn't need the log before it. */
   | {
       readonly kind: "applied-durably";
       readonly index: LogIndex;
-      /** The size of the state, and so of a snapshot. Default: 0. */
+      /** The size of the state in bytes, which is also the size of a snapshot. Default: 0. */
       readonly stateBytes?: number;
     }
   /**
@@ -80,29 +65,20 @@ export type RaftInput =
    * reported in several steps.
    */
   | { readonly kind: "compacted"; readonly at: EntryId; readonly chain: number }
-  /**
-   * The response to `open-snapshot`: the view shows the state after entry `at`, with the configuration at
-   * that point.
-   */
+  /** The response to `open-snapshot`. The snapshot contains the state after the entry `at`, with the configuration at that point. */
   | {
       readonly kind: "snapshot-opened";
       readonly to: MemberId;
       readonly transfer: number;
       readonly at: StateView;
     }
-  /**
-   * The view was closed, because nobody read it for long or because too many are open. Also a negative
-   * response to `open-snapshot`.
-   */
+  /** An outgoing snapshot was closed, because it was idle for too long or because too many snapshots are open. This is also the response when `open-snapshot` fails. */
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
   /**
    * The response to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet.
    */
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
-  /**
-   * The negative response to `fetch-snapshot`: it is not available or not what was offered. A later offer
-   * starts again.
-   */
+  /** The response when `fetch-snapshot` fails: the snapshot is not available, or differs from the leader's offer. The leader's next offer starts a new download. */
   | { readonly kind: "snapshot-failed"; readonly transfer: number }
   /** The response to `install-snapshot`: the snapshot has replaced the state, durably. */
   | { readonly kind: "snapshot-installed"; readonly index: LogIndex }
@@ -116,25 +92,14 @@ export type RaftInput =
       readonly kind: "witness-answered";
       readonly object: string;
       readonly state: WitnessObjectState;
-      /**
-       * How many ticks a leader needs for a claim, judged by the store's latency. Other members wait that
-       * long before they claim. If it is missing, the last value stays.
-       */
+      /** How many ticks a leader needs to claim the witness, estimated from the witness store's latency. Other members wait that long before they try to claim. If this field is missing, the previous value stays. */
       readonly headStartTicks?: number;
     }
-  /**
-   * A voter is about to stop. If only half of the voters would be left, the leader claims for them now, so
-   * that no write waits. A member that is told of its own stop claims nothing.
-   */
+  /** A voter is about to stop. If only half of the voters would be left, the leader claims the witness for that half now, so that no write has to wait. The stopping member itself does not claim the witness. */
   | { readonly kind: "member-stops"; readonly member: MemberId }
   /** The transport lost the connection to a member and dropped messages to it. */
   | { readonly kind: "unreachable"; readonly member: MemberId }
-  /**
-   * The shell knows that the leader of this term is gone. The member stops following it, within the term, and
-   * no longer refuses votes because of it. Ignored unless the member follows exactly this leader. If the
-   * shell is wrong, the leader's next message makes the member follow it again; an election still needs a
-   * majority of members that have given up the leader.
-   */
+  /** The shell knows that the leader of this term is gone. The member stays in the term, but stops following that leader and no longer refuses votes on its account. Ignored unless the member follows exactly this leader. If the shell is wrong, the leader's next message makes the member follow again. An election still needs a majority of members that have given up the leader. */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   /**
    * Start a pre-vote now (or repeat it) instead of waiting for the election timeout. Ignored if the term has

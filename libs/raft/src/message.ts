@@ -20,10 +20,7 @@ export type Message =
       readonly term: Term;
       readonly granted: boolean;
       readonly committed: CommittedHint;
-      /**
-       * Set if the voter has lost entries, and can't vouch for the candidate's log. This and `tail` come only
-       * with a refusal, which is all that older versions see. See `last-resort.ts`.
-       */
+      /** Set if the voter has lost log entries, and so can't confirm that the candidate's log is complete. `unsure` and `tail` are sent only with `granted: false`, so older versions see a plain refusal. See `last-resort.ts`. */
       readonly unsure?: true;
       readonly tail?: AppendMessage;
     }
@@ -36,7 +33,7 @@ export type Message =
       readonly kind: "heartbeat";
       readonly term: Term;
       readonly round: number;
-      /** min(the leader's commit index, the last entry that the receiver is known to hold). */
+      /** The smaller of the leader's commit index and the receiver's match index. */
       readonly commit: LogIndex;
     }
   | {
@@ -53,17 +50,14 @@ export type Message =
       readonly kind: "read-index-response";
       readonly term: Term;
       readonly id: number;
-      /**
-       * `undefined`: the receiver can't answer, because it isn't the leader or lost its leadership meanwhile.
-       */
+      /** The read index. `undefined` if the member that was asked isn't the leader, or has lost its leadership meanwhile. */
       readonly index: LogIndex | undefined;
     };
 
 /**
- * The last entry that the sender knows to be committed; `undefined` from members of older versions. The
- * receiver may hold this entry without knowing that it is committed, and may not have applied a membership
- * change before it. Such a member would ask the wrong members for votes, and could refuse its own vote to a
- * candidate that asks the right ones.
+ * The last entry that the sender knows to be committed. Members of older versions send `undefined`.
+ *
+ * The receiver may hold this entry without knowing that it is committed, and so may not have applied an earlier membership change. Without the hint, the receiver would ask the wrong members for votes, and could refuse its own vote to a candidate with the current configuration.
  */
 export type CommittedHint = EntryId | undefined;
 
@@ -91,15 +85,12 @@ export interface AppendResponse {
     | { readonly kind: "rejected"; readonly previous: LogIndex; readonly hint: EntryId };
 }
 
-/**
- * Offers a snapshot to a follower that needs entries which the leader has removed. The message carries no
- * data: the receiver fetches them by `transfer`, and then sends an append response with the snapshot's index.
- */
+/** Offers a snapshot to a follower that needs entries which the leader has compacted. The message carries no data. The follower downloads the snapshot by its `transfer` id, and then sends an append response with the snapshot's index. */
 export interface InstallSnapshotMessage {
   readonly kind: "install-snapshot";
   readonly term: Term;
   readonly round: number;
-  /** Names this view of the sender's state. Rises until the sender restarts. */
+  /** The id of this snapshot transfer. The ids increase until the sender restarts. */
   readonly transfer: number;
   readonly snapshot: SnapshotHead;
 }

@@ -9,10 +9,7 @@ export interface RaftOptions {
    * least 2.
    */
   readonly electionTimeoutTicks: number;
-  /**
-   * Ticks for which this member has certainly heard no leader when it starts. Default: 0, since it may have
-   * heard one just before.
-   */
+  /** For how many ticks this member has certainly heard from no leader when it starts. Default: 0, since it may have heard from a leader just before the start. */
   readonly initialLeaderlessTicks?: number;
   /**
    * Interval of a leader's heartbeats. Well below `electionTimeoutTicks`, so that one lost heartbeat causes
@@ -26,26 +23,18 @@ export interface RaftOptions {
    * are sent.
    */
   readonly inflightMessagesMax: number;
-  /** The same limit in bytes. One message may exceed it. */
+  /** Maximum bytes of unacknowledged appends per follower. One message may exceed this limit. */
   readonly inflightBytesMax: number;
-  /**
-   * The first and smallest window of a learner, or of a voter that lags. It grows with the speed of the link.
-   */
+  /** The initial and minimum congestion window, in bytes, for a learner or a lagging voter. The window grows with the measured speed of the link. */
   readonly pacedBytesMin: number;
-  /**
-   * Maximum bytes of uncommitted entries in a leader's log, including those of former leaders. Beyond it,
-   * proposals are refused as "overloaded". As many bytes of entries that wait to be applied stay in memory.
-   */
+  /** Maximum bytes of uncommitted entries in a leader's log, including entries of former leaders. Beyond this limit, proposals are refused as "overloaded". The same limit applies to the unapplied entries that are cached in memory. */
   readonly uncommittedBytesMax: number;
   /**
    * Bytes of entries kept in memory after they are applied and durable, so that slow followers need no
    * `fetch`.
    */
   readonly cacheBytesMax: number;
-  /**
-   * Maximum reads that wait for a round, own and forwarded ones together. Beyond it, reads fail as
-   * "overloaded".
-   */
+  /** Maximum number of reads that wait for a heartbeat round, counting both local and forwarded reads. Beyond this limit, reads fail as "overloaded". */
   readonly pendingReadsMax: number;
   /** Maximum bytes of entries in one `apply` effect. A single larger entry is applied alone. */
   readonly applyBytesMax: number;
@@ -54,7 +43,7 @@ export interface RaftOptions {
    * snapshot.
    */
   readonly logKeepEntries: number;
-  /** Maximum bytes of those kept entries. Four times as much while a snapshot is being sent. */
+  /** Maximum bytes of the entries that `logKeepEntries` keeps. The limit is four times as high while a snapshot is being sent. */
   readonly logKeepBytesMax: number;
 }
 

@@ -18,21 +18,21 @@ interface QueuedMessage {
  * the longer log would then elect it.
  *
  * A message that acknowledges entries stays true while it waits, unless the term changes. Within a term, a
- * follower claims only entries that match the leader's log. That log never shrinks, and a follower truncates
+ * follower acknowledges only entries that match the leader's log. That log never shrinks, and a follower truncates
  * or restarts its own log only where the two do not match. So entries that a truncation removes were
  * acknowledged in an earlier term, and those messages are dropped because of their term.
  */
 export class Outbox {
   readonly #persistence: Persistence;
-  #waiting: QueuedMessage[] = [];
+  #awaitingSync: QueuedMessage[] = [];
   /** The messages of this turn that need not wait for any write. */
-  #ready: QueuedMessage[] = [];
+  #readyToSend: QueuedMessage[] = [];
 
   constructor(dependencies: { readonly persistence: Persistence }) {
     this.#persistence = dependencies.persistence;
   }
 
-  /** Sends once the current term and vote are durable. That is at once, unless they have just changed. */
+  /** Queues a message until the current term and vote are durable. There is no wait unless they have just changed. */
   send(to: MemberId, term: Term, message: Message): void {
     this.#enqueue({ envelope: { to, message }, term, afterWriteId: this.#persistence.hardStateId });
   }
@@ -49,22 +49,22 @@ export class Outbox {
   /** Returns the messages that may leave now, in the order in which they were created. */
   take(term: Term): Envelope[] {
     const envelopes: Envelope[] = [];
-    if (this.#waiting.length > 0) {
+    if (this.#awaitingSync.length > 0) {
       const stillWaiting: QueuedMessage[] = [];
-      for (const waiting of this.#waiting) {
-        if (waiting.term !== term) continue;
-        if (waiting.afterWriteId <= this.#persistence.persistedId) envelopes.push(waiting.envelope);
-        else stillWaiting.push(waiting);
+      for (const queuedMessage of this.#awaitingSync) {
+        if (queuedMessage.term !== term) continue;
+        if (queuedMessage.afterWriteId <= this.#persistence.persistedId) envelopes.push(queuedMessage.envelope);
+        else stillWaiting.push(queuedMessage);
       }
-      this.#waiting = stillWaiting;
+      this.#awaitingSync = stillWaiting;
     }
-    for (const ready of this.#ready) if (ready.term === term) envelopes.push(ready.envelope);
-    this.#ready = [];
+    for (const queuedMessage of this.#readyToSend) if (queuedMessage.term === term) envelopes.push(queuedMessage.envelope);
+    this.#readyToSend = [];
     return envelopes;
   }
 
   #enqueue(queued: QueuedMessage): void {
-    if (queued.afterWriteId <= this.#persistence.persistedId) this.#ready.push(queued);
-    else this.#waiting.push(queued);
+    if (queued.afterWriteId <= this.#persistence.persistedId) this.#readyToSend.push(queued);
+    else this.#awaitingSync.push(queued);
   }
 }

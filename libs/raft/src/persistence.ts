@@ -4,7 +4,7 @@ import type { Entry, HardState, LogIndex } from "./types";
 
 interface OutstandingWrite {
   readonly id: number;
-  /** The last entry that this write makes durable and that was not truncated since. 0 if there is none. */
+  /** The last index that this write makes durable, lowered by any later truncation. 0 if there is no such entry. */
   validTo: LogIndex;
 }
 
@@ -18,47 +18,47 @@ interface OutstandingWrite {
  * will make durable. Durability is never judged by comparing terms.
  */
 export class Persistence {
-  #lastId = 0;
-  #persistedId = 0;
-  #durable: LogIndex;
-  readonly #outstanding = new Deque<OutstandingWrite>();
+  #lastIssuedWriteId = 0;
+  #persistedWriteId = 0;
+  #durableIndex: LogIndex;
+  readonly #outstandingWrites = new Deque<OutstandingWrite>();
 
   #draftEntries: Entry[] = [];
   #draftTruncateFrom: LogIndex | undefined;
-  #draftHardState = false;
+  #draftHasHardState = false;
   #draftRestart: LogRestart | undefined;
-  /** The last entry given to the disk, with the truncation in the draft already counted. */
-  #issuedLast: LogIndex;
-  #issuedCommit: LogIndex;
+  /** The index of the last entry that was issued to the disk, lowered by a truncation that is still pending. */
+  #lastIssuedIndex: LogIndex;
+  #lastIssuedCommit: LogIndex;
   /** The write that contains the current term and vote. */
-  #hardStateId = 0;
+  #hardStateWriteId = 0;
   /** Configuration entries whose commit isn't durable yet, each with the write that makes it durable. */
-  readonly #unsettled = new Deque<{ readonly first: LogIndex; readonly writeId: number }>();
+  readonly #unsyncedConfigurationCommits = new Deque<{ readonly first: LogIndex; readonly writeId: number }>();
 
-  constructor(last: LogIndex, hardState: HardState) {
-    this.#durable = last;
-    this.#issuedLast = last;
-    this.#issuedCommit = hardState.commit;
+  constructor(lastIndex: LogIndex, hardState: HardState) {
+    this.#durableIndex = lastIndex;
+    this.#lastIssuedIndex = lastIndex;
+    this.#lastIssuedCommit = hardState.commit;
   }
 
-  /** Everything up to here is on disk and stays there unless it is truncated. */
+  /** The index up to which the log is on disk. These entries stay there unless they are truncated. */
   get durable(): LogIndex {
-    return this.#durable;
+    return this.#durableIndex;
   }
 
   /** All writes up to this id are durable. */
   get persistedId(): number {
-    return this.#persistedId;
+    return this.#persistedWriteId;
   }
 
-  /** The id of the newest write. Once it is durable, everything in the log is. */
+  /** The id of the newest write. Once that write is durable, the whole log is durable. */
   get latestId(): number {
-    return this.#draftIsEmpty ? this.#lastId : this.#lastId + 1;
+    return this.#draftIsEmpty ? this.#lastIssuedWriteId : this.#lastIssuedWriteId + 1;
   }
 
   /** The id of the write that has the current term and vote. */
   get hardStateId(): number {
-    return this.#hardStateId;
+    return this.#hardStateWriteId;
   }
 
   append(entry: Entry): void {
@@ -69,89 +69,83 @@ export class Persistence {
     const firstDrafted = this.#draftEntries[0]?.index;
     if (firstDrafted !== undefined)
       this.#draftEntries.length = Math.min(this.#draftEntries.length, Math.max(0, index - firstDrafted));
-    if (index <= this.#issuedLast) {
+    if (index <= this.#lastIssuedIndex) {
       this.#draftTruncateFrom = index;
-      this.#issuedLast = (index - 1) as LogIndex;
+      this.#lastIssuedIndex = (index - 1) as LogIndex;
     }
-    for (const write of this.#outstanding) write.validTo = Math.min(write.validTo, index - 1) as LogIndex;
-    this.#durable = Math.min(this.#durable, index - 1) as LogIndex;
+    for (const write of this.#outstandingWrites) write.validTo = Math.min(write.validTo, index - 1) as LogIndex;
+    this.#durableIndex = Math.min(this.#durableIndex, index - 1) as LogIndex;
   }
 
-  /** The log restarts after a snapshot. The draft must be empty, because `restart` comes first in a write. */
+  /** Records that the log is reset to start after a snapshot. No other changes may be pending, because a write performs `restart` first. */
   restart(restart: LogRestart): void {
     invariant(this.#draftIsEmpty, "a write begins with the restart of the log");
     this.#draftRestart = restart;
     if (restart.keepsEntries) return;
     const { index } = restart.snapshot;
-    for (const write of this.#outstanding) write.validTo = 0 as LogIndex;
-    this.#durable = 0 as LogIndex; // until the restart itself is durable
-    this.#issuedLast = index;
+    for (const write of this.#outstandingWrites) write.validTo = 0 as LogIndex;
+    this.#durableIndex = 0 as LogIndex; // until the restart itself is durable
+    this.#lastIssuedIndex = index;
   }
 
   /** The term or vote changed. Messages that reveal it must wait until the next write is durable. */
   hardStateChanged(): void {
-    this.#draftHardState = true;
-    this.#hardStateId = this.#lastId + 1;
+    this.#draftHasHardState = true;
+    this.#hardStateWriteId = this.#lastIssuedWriteId + 1;
   }
 
-  /**
-   * The commit index covers configuration entries, the first of them at `first`, so it must be written even
-   * if nothing else is. `firstUnsettled` returns `first` until that write is durable.
-   */
+  /** Forces a write of the commit index, because that index now covers configuration entries. `first` is the index of the first such entry. `firstUnsettled` returns `first` until the write is durable. */
   persistCommit(first: LogIndex): void {
-    this.#draftHardState = true;
-    this.#unsettled.push({ first, writeId: this.latestId });
+    this.#draftHasHardState = true;
+    this.#unsyncedConfigurationCommits.push({ first, writeId: this.latestId });
   }
 
   /** The first configuration entry whose commit a crash could still undo, if there is one. */
   get firstUnsettled(): LogIndex | undefined {
-    return this.#unsettled.peek()?.first;
+    return this.#unsyncedConfigurationCommits.peek()?.first;
   }
 
-  /**
-   * Returns the write of this turn, if there is one. A new commit index is stored with it, but does not cause
-   * a write by itself.
-   */
+  /** Returns the pending changes as one `persist` effect, or `undefined` if there are none. A new commit index is stored with the other changes, but does not cause a write by itself. */
   take(hardState: HardState): RaftEffect | undefined {
     if (this.#draftIsEmpty) return undefined;
     const entries = this.#draftEntries;
-    const last = entries[entries.length - 1]?.index;
+    const lastEntryIndex = entries[entries.length - 1]?.index;
     const restart = this.#draftRestart;
-    const restarted = restart?.keepsEntries === false ? restart.snapshot.index : undefined;
-    const withHardState = this.#draftHardState || hardState.commit !== this.#issuedCommit;
+    const snapshotIndex = restart?.keepsEntries === false ? restart.snapshot.index : undefined;
+    const withHardState = this.#draftHasHardState || hardState.commit !== this.#lastIssuedCommit;
     const effect: RaftEffect = {
       kind: "persist",
-      id: (this.#lastId += 1),
+      id: (this.#lastIssuedWriteId += 1),
       restart,
       truncateFrom: this.#draftTruncateFrom,
       entries,
       hardState: withHardState ? hardState : undefined,
     };
-    this.#outstanding.push({ id: this.#lastId, validTo: last ?? restarted ?? (0 as LogIndex) });
-    this.#issuedLast = last ?? this.#issuedLast;
-    this.#issuedCommit = hardState.commit;
+    this.#outstandingWrites.push({ id: this.#lastIssuedWriteId, validTo: lastEntryIndex ?? snapshotIndex ?? (0 as LogIndex) });
+    this.#lastIssuedIndex = lastEntryIndex ?? this.#lastIssuedIndex;
+    this.#lastIssuedCommit = hardState.commit;
     this.#draftEntries = [];
     this.#draftTruncateFrom = undefined;
-    this.#draftHardState = false;
+    this.#draftHasHardState = false;
     this.#draftRestart = undefined;
     return effect;
   }
 
   /** Write `id` and all before it are durable. */
   complete(id: number): void {
-    invariant(id <= this.#lastId, "only issued writes become durable", { id, last: this.#lastId });
-    for (let write = this.#outstanding.peek(); write !== undefined && write.id <= id;) {
-      this.#outstanding.shift();
-      this.#durable = Math.max(this.#durable, write.validTo) as LogIndex;
-      this.#persistedId = write.id;
-      write = this.#outstanding.peek();
+    invariant(id <= this.#lastIssuedWriteId, "only issued writes become durable", { id, last: this.#lastIssuedWriteId });
+    for (let write = this.#outstandingWrites.peek(); write !== undefined && write.id <= id;) {
+      this.#outstandingWrites.shift();
+      this.#durableIndex = Math.max(this.#durableIndex, write.validTo) as LogIndex;
+      this.#persistedWriteId = write.id;
+      write = this.#outstandingWrites.peek();
     }
-    while ((this.#unsettled.peek()?.writeId ?? Infinity) <= this.#persistedId) this.#unsettled.shift();
+    while ((this.#unsyncedConfigurationCommits.peek()?.writeId ?? Infinity) <= this.#persistedWriteId) this.#unsyncedConfigurationCommits.shift();
   }
 
   get #draftIsEmpty(): boolean {
     return (
-      !this.#draftHardState &&
+      !this.#draftHasHardState &&
       this.#draftEntries.length === 0 &&
       this.#draftTruncateFrom === undefined &&
       this.#draftRestart === undefined

@@ -60,7 +60,7 @@ export class Raft {
       },
     };
     this.#role = this.#newFollower(undefined);
-    this.#reportedLeadership = this.#leadership();
+    this.#reportedLeadership = this.#buildLeadershipEffect();
   }
 
   /** Handles one input completely. */
@@ -175,7 +175,7 @@ export class Raft {
     return effects;
   }
 
-  /** The commit index, as in `status`, which costs more. */
+  /** The commit index. Reading it here is cheaper than calling `status()`. */
   get commit(): LogIndex {
     return this.#member.log.commit;
   }
@@ -217,7 +217,7 @@ export class Raft {
 
   #receive(from: MemberId, incarnation: number, message: Message): void {
     const lastIncarnation = this.#incarnations.get(from) ?? 0;
-    if (incarnation < lastIncarnation) return; // sent before its last crash, so it may not be true any more
+    if (incarnation < lastIncarnation) return; // sent before the sender's last crash, so it may be outdated
     if (incarnation > lastIncarnation) {
       this.#incarnations.set(from, incarnation);
       if (lastIncarnation > 0) this.#role.restarted(from);
@@ -232,14 +232,13 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise a voter's term, so an unsure vote or a log tail from a voter with an older
-    // term must count too.
+    // A pre-vote doesn't raise the voter's term, so a response may have an older term. If such a response carries an "unsure" vote or missing log entries (see `last-resort.ts`), it must still be handled.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
     }
 
-    // A `timeout-now` of another term is late, or comes from a leader whose log this member can't hold.
+    // Ignore a `timeout-now` of another term: it is late, or this member can't have the sender's complete log.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 
     if (message.term < this.#member.term) return this.#respondToStaleMessage(from, message);
@@ -255,10 +254,7 @@ export class Raft {
     else this.#role.receive(from, message);
   }
 
-  /**
-   * Learns from other members which entries are committed. A leader ignores this: it decides itself. If this
-   * shows that the configuration of a running campaign is outdated, the member stops campaigning.
-   */
+  /** Advances the commit index from another member's hint. A leader ignores such hints, because it decides on commits itself. If the hint shows that a running campaign uses an outdated configuration, the member stops campaigning. */
   #learnCommitted(committed: CommittedHint): void {
     if (committed === undefined || this.#role.role === "leader") return;
     this.#member.learnCommitted(committed);
@@ -267,10 +263,9 @@ export class Raft {
   }
 
   /**
-   * Answers a message of an older term, which changes nothing here. The sender learns the new term: a deposed
-   * leader resigns, and a member stuck in an old term can continue. A vote request gets no response. Its
-   * sender may be a candidate of the current term by now and would count the refusal; its next pre-vote tells
-   * it the term.
+   * Responds to a message from an older term, without changing this member's state. The response tells the sender the new term: a deposed leader resigns, and a member stuck in an old term can continue.
+   *
+   * A vote request gets no response. Its sender may be a candidate of the current term by now, and would count the refusal. The sender learns the term from its next pre-vote instead.
    */
   #respondToStaleMessage(from: MemberId, message: Message): void {
     const { term } = this.#member;
@@ -278,7 +273,7 @@ export class Raft {
       case "append":
       case "heartbeat":
       case "install-snapshot":
-        // `round` is of the older term. If the sender now leads the current term, it counts its own rounds.
+        // Respond with round 0, because the message's round belongs to the older term. The sender may lead the current term by now, and would count that round.
         return this.#member.send(from, { kind: "heartbeat-response", term, round: 0, needsSnapshot: false });
       case "read-index":
         return this.#member.send(from, {
@@ -303,8 +298,8 @@ export class Raft {
    */
   #campaignNow(term: Term): void {
     const { role, leader } = this.#role;
-    const isWaiting = role === "pre-candidate" || (role === "follower" && leader === undefined);
-    if (isWaiting && this.#member.term === term && this.#member.mayCampaign) this.#transitions.preCampaign();
+    const isWaitingForLeader = role === "pre-candidate" || (role === "follower" && leader === undefined);
+    if (isWaitingForLeader && this.#member.term === term && this.#member.mayCampaign) this.#transitions.preCampaign();
   }
 
   #follow(term: Term, leader: MemberId | undefined): void {
@@ -315,19 +310,19 @@ export class Raft {
     this.#become(this.#newFollower(leader));
   }
 
-  #campaign(transfer: boolean): void {
+  #campaign(isLeadershipTransfer: boolean): void {
     this.#member.enterTerm((this.#member.term + 1) as Term, this.#member.id);
-    this.#become(this.#newCandidate("candidate", transfer));
+    this.#become(this.#newCandidate("candidate", isLeadershipTransfer));
   }
 
   #reconfigure(configuration: Configuration): void {
-    const from = this.#member.configuration;
+    const previousConfiguration = this.#member.configuration;
     this.#member.reconfigure(configuration);
-    this.#role.reconfigured(from);
+    this.#role.reconfigured(previousConfiguration);
   }
 
-  #newCandidate(role: "pre-candidate" | "candidate", transfer: boolean): CandidateRole {
-    return new CandidateRole(role, this.#member, transfer, { transitions: this.#transitions });
+  #newCandidate(role: "pre-candidate" | "candidate", isLeadershipTransfer: boolean): CandidateRole {
+    return new CandidateRole(role, this.#member, isLeadershipTransfer, { transitions: this.#transitions });
   }
 
   #newFollower(leader: MemberId | undefined): FollowerRole {
@@ -345,7 +340,7 @@ export class Raft {
     role.enter();
   }
 
-  #leadership(): LeadershipEffect {
+  #buildLeadershipEffect(): LeadershipEffect {
     const { role, leader, established } = this.#role;
     return { kind: "leadership", role, term: this.#member.term, leader, established };
   }
@@ -361,7 +356,7 @@ export class Raft {
     ) {
       return;
     }
-    this.#reportedLeadership = this.#leadership();
+    this.#reportedLeadership = this.#buildLeadershipEffect();
     this.#member.emit(this.#reportedLeadership);
     if (leader !== undefined) this.#member.transfer.leaderSeen(leader, this.#member.term);
   }

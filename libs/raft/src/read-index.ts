@@ -27,13 +27,13 @@ export interface PeerRead {
   readonly id: number;
 }
 
-/** Reads that are ready, or have failed, together. */
+/** A batch of reads that are confirmed together or fail together. */
 export interface ReadBatch {
   readonly local: readonly number[];
   readonly peers: readonly PeerRead[];
 }
 
-interface Round {
+interface ReadRound {
   readonly number: number;
   readonly index: LogIndex;
   readonly reads: ReadBatch;
@@ -44,21 +44,21 @@ export class ReadIndexQueue {
   readonly #pendingMax: number;
   #localReads: number[] = [];
   #peerReads: PeerRead[] = [];
-  #round: Round | undefined;
+  #roundInProgress: ReadRound | undefined;
 
   constructor(pendingMax: number) {
     this.#pendingMax = pendingMax;
   }
 
   get pending(): number {
-    const inRound =
-      this.#round === undefined ? 0 : this.#round.reads.local.length + this.#round.reads.peers.length;
-    return this.#localReads.length + this.#peerReads.length + inRound;
+    const readsInRound =
+      this.#roundInProgress === undefined ? 0 : this.#roundInProgress.reads.local.length + this.#roundInProgress.reads.peers.length;
+    return this.#localReads.length + this.#peerReads.length + readsInRound;
   }
 
   /** True if reads wait and no round is in progress. */
   get needsRound(): boolean {
-    return this.#round === undefined && this.#localReads.length + this.#peerReads.length > 0;
+    return this.#roundInProgress === undefined && this.#localReads.length + this.#peerReads.length > 0;
   }
 
   /** @returns False if too many reads are pending. */
@@ -76,29 +76,29 @@ export class ReadIndexQueue {
   }
 
   /**
-   * Moves all waiting reads into round `number`, which is about to be sent.
+   * Moves all waiting reads into round `roundNumber`, which is about to be sent.
    *
    * @param index The current commit index.
    */
-  begin(number: number, index: LogIndex): void {
-    this.#round = { number, index, reads: { local: this.#localReads, peers: this.#peerReads } };
+  begin(roundNumber: number, index: LogIndex): void {
+    this.#roundInProgress = { number: roundNumber, index, reads: { local: this.#localReads, peers: this.#peerReads } };
     this.#localReads = [];
     this.#peerReads = [];
   }
 
-  /** Ends the current round if a quorum has answered it or a later one. */
+  /** Ends the current heartbeat round if a quorum has acknowledged that round or a later round, and returns the confirmed reads. */
   confirm(quorumRound: number): { readonly index: LogIndex; readonly reads: ReadBatch } | undefined {
-    const round = this.#round;
+    const round = this.#roundInProgress;
     if (round === undefined || quorumRound < round.number) return undefined;
-    this.#round = undefined;
+    this.#roundInProgress = undefined;
     return round;
   }
 
   /** Removes and returns all pending reads, because the leadership ended. */
   drain(): ReadBatch {
-    const local = [...(this.#round?.reads.local ?? []), ...this.#localReads];
-    const peers = [...(this.#round?.reads.peers ?? []), ...this.#peerReads];
-    this.#round = undefined;
+    const local = [...(this.#roundInProgress?.reads.local ?? []), ...this.#localReads];
+    const peers = [...(this.#roundInProgress?.reads.peers ?? []), ...this.#peerReads];
+    this.#roundInProgress = undefined;
     this.#localReads = [];
     this.#peerReads = [];
     return { local, peers };

@@ -1,8 +1,6 @@
 import type { Configuration, Entry, EntryId, HardState, LogIndex } from "./types";
 
-/**
- * The state that a member starts from, as its log store and its state machine kept it. All of it is durable.
- */
+/** The durable state that a member starts from, as loaded from its log store and its state machine. */
 export interface RaftStart {
   readonly hardState: HardState;
   /** The membership at `applied`. */
@@ -10,13 +8,9 @@ export interface RaftStart {
   /** The last entry that was removed from the log; (0, 0) if none was. */
   readonly compacted: EntryId;
   readonly compactedChain: number;
-  /** For each run of entries with equal terms after `compacted`, its first entry. Ascending. */
+  /** The first entry of each term after `compacted`, in ascending order. */
   readonly termRuns: readonly EntryId[];
-  /**
-   * The newest entries, without a gap up to the last. Empty only if the log is. An uncommitted entry that is
-   * left out counts as a change of the voters, which may keep a member that is blocked at an entry from
-   * campaigning.
-   */
+  /** The newest entries, without a gap up to the last entry. The list is empty only if the log is empty. An uncommitted entry that is left out is assumed to be a membership change. That assumption may keep a member whose applying is paused from campaigning. */
   readonly tail: readonly Entry[];
   /**
    * The applied index of the state machine; `apply` continues after it. If it is below `compacted`, the state
@@ -24,10 +18,6 @@ export interface RaftStart {
    * applies entries until a snapshot has replaced its state.
    */
   readonly applied: LogIndex;
-  /**
-   * The newest entry that this member held and has lost. The member then starts in repair mode (see
-   * `RepairMode`). Only in this case may `applied` and the commit index be after the end of the log, and
-   * `applied` must not be after this entry.
-   */
+  /** The newest entry that this member once held and has lost. If this is set, the member starts in repair mode (see `RepairMode`). Only then may `applied` and the commit index lie beyond the end of the log. `applied` must not lie beyond this entry. */
   readonly repairUntil?: EntryId | undefined;
 }

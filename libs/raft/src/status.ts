@@ -15,7 +15,7 @@ export interface RaftStatus {
   readonly compacted: LogIndex;
   readonly durable: LogIndex;
   readonly commit: LogIndex;
-  /** The newest entry that this member may call committed to others. */
+  /** The newest entry that this member may report to other members as committed. */
   readonly committed: EntryId;
   readonly applied: LogIndex;
   /** False: the applied state is corrupt or being replaced, and must not be read. */
@@ -29,7 +29,7 @@ export interface RaftStatus {
   readonly configuration: Configuration;
   /** Leader only: the target of a transfer in progress. */
   readonly transferee: MemberId | undefined;
-  /** Reads that wait for a round or for the leader's response. */
+  /** The number of reads that wait for a heartbeat round or for the leader's response. */
   readonly pendingReads: number;
   /** The number of appends that were dropped because an entry did not match its chain hash. */
   readonly corruptAppends: number;
@@ -42,15 +42,11 @@ export interface RaftStatus {
 export interface WitnessStatus {
   /** The state of the incoming voters' witness object, if they have one. */
   readonly object: WitnessObjectState["kind"] | undefined;
-  /** The claims that count for this leader. */
+  /** The confirmed witness claims that this leader counts in its quorums. */
   readonly claims: Claims<MemberId>;
-  /** The members that have announced their stop. They may still seem active. The leader may be among them. */
+  /** The members that have announced their shutdown, possibly including the leader. Such members may still seem active. */
   readonly stopping: readonly MemberId[];
-  /**
-   * Whether every voter would start with the current voters and witness object after a crash. Earlier objects
-   * can then be deleted, and an open object means that either half may be lost, if the other one can apply
-   * entries. The leader's core doesn't know which members are blocked at an entry.
-   */
+  /** Whether every voter has durably stored the current voter set and witness object, and so would use them after a crash. Earlier witness objects can then be deleted. If the current object is unclaimed, the cluster then also survives the loss of either half of the voters, provided that the other half can apply entries. The leader's Raft core doesn't know whether other members can. */
   readonly isChangeFinished: boolean;
   /** Whether the shell should create a new witness object, and propose it for the same voters. */
   readonly isRenewalDue: boolean;
@@ -61,7 +57,7 @@ export interface PeerStatus {
   readonly state: Progress["state"];
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** True if nothing can be sent until a response to a probe arrives or until the window has room. */
+  /** True if nothing can be sent until a probe gets its response, or until the flow-control window has room. */
   readonly paused: boolean;
   readonly inflight: number;
   /** True if the member has answered a message that was sent within the last election timeout. */

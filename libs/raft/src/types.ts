@@ -35,25 +35,19 @@ export interface Entry extends EntryId {
 /** "empty": a new leader appends it. "command": opaque to Raft. "configuration": changes the members. */
 export type EntryType = "empty" | "command" | "configuration";
 
-/**
- * The part of a member's state that must be durable before a message that reveals it leaves the member
- * (thesis §3.8).
- */
+/** The Raft state that must be durable before the member sends any message that depends on it (thesis §3.8). */
 export interface HardState {
   readonly term: Term;
   /** The candidate that got this member's vote in this term. */
   readonly vote: MemberId | undefined;
-  /**
-   * The commit index, which saves work after a restart. No message waits for it, except for commits of
-   * configuration changes.
-   */
+  /** The commit index. Storing it only saves work after a restart, so no message waits for it to be durable. The commit of a configuration change is the exception. */
   readonly commit: LogIndex;
 }
 
 /** Voters and learners. */
 export type Configuration = ConfigurationOf<MemberId>;
 
-/** What the witness's store has said about an object. */
+/** The state of a witness object, as the witness store has reported it. */
 export type WitnessObjectState =
   | { readonly kind: "open" }
   | { readonly kind: "claimed"; readonly half: readonly MemberId[] }
@@ -61,7 +55,7 @@ export type WitnessObjectState =
   /** The store has failed, or has not answered. A claim may have taken effect, or may still do so. */
   | { readonly kind: "unknown" };
 
-/** The position of a view of the state, and the membership there. */
+/** Describes a read view of the applied state: its last applied entry, and the membership at that entry. */
 export interface StateView extends EntryId {
   readonly configuration: Configuration;
 }

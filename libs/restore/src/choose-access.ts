@@ -12,10 +12,10 @@ import {
 import { NO_AUTH_OR_QUOTAS, type AuthAndQuotas } from "@quorate/state-machine";
 import { readAccess } from "./read-access";
 
-/** The backup before a restore point, or the one after it. */
+/** Selects the backup that users, roles and quotas are taken from: the last backup before the restore point, or the first backup after it. */
 export type AccessSide = "earlier" | "later";
 
-/** A backup whose users, roles and quotas the user may choose. */
+/** A backup that the operator may choose as the source of the restored users, roles and quotas. */
 interface AccessChoice {
   readonly side: AccessSide;
   readonly backup: BackupChain;
@@ -37,8 +37,7 @@ export class AccessChoiceError extends Error {
 }
 
 /**
- * Returns the users, roles and quotas that `usersFrom` has chosen. Returns `undefined` if the restore already
- * ends with those that the restore point had.
+ * Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no choice is needed, because the restore yields the users, roles and quotas of the restore point anyway.
  *
  * @throws {AccessChoiceError}
  */
@@ -48,26 +47,25 @@ export async function chooseAccess(
   plan: RestorePlan,
   usersFrom: AccessSide | undefined,
 ): Promise<AuthAndQuotas | undefined> {
-  const sides = findSurroundingBackups(plan, request);
-  if (sides === undefined) return undefined;
-  const read = (side: BackupChain): Promise<AuthAndQuotas | undefined> =>
-    readAccess(readLastOfChain(repository, side)).catch((error: unknown) => {
-      const isLost = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
-      // If the lost backup is part of the restored chain, rethrow, so that the caller looks for another
-      // chain.
-      if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
+  const surroundingBackups = findSurroundingBackups(plan, request);
+  if (surroundingBackups === undefined) return undefined;
+  const readAccessOfBackup = (backupChain: BackupChain): Promise<AuthAndQuotas | undefined> =>
+    readAccess(readLastOfChain(repository, backupChain)).catch((error: unknown) => {
+      const isBackupUnusable = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
+      // If the corrupt or unreadable backup is part of the chain being restored, rethrow, so that the caller looks for another chain.
+      if (isBackupUnusable && !plan.point.chain.includes(backupChain.chain.at(-1)!)) return undefined;
       throw error;
     });
   const accessBySide = {
-    earlier: sides.earlier && (await read(sides.earlier)),
-    later: await read(sides.later),
+    earlier: surroundingBackups.earlier && (await readAccessOfBackup(surroundingBackups.earlier)),
+    later: await readAccessOfBackup(surroundingBackups.later),
   };
-  // A cluster that has no users has never had any, because each change of them is counted.
+  // Without an earlier backup, compare with the empty state. Every change of the users is counted in the state, so an empty later state proves that there were never any users.
   if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
   const chosen = usersFrom && accessBySide[usersFrom];
   if (chosen !== undefined) return chosen;
   const choices = (["earlier", "later"] as const).flatMap((side) => {
-    const backup = sides[side];
+    const backup = surroundingBackups[side];
     const access = accessBySide[side];
     return backup && access ? [{ side, backup, isAuthEnabled: access.auth.isEnabled }] : [];
   });

@@ -5,7 +5,7 @@ import { RocksSnapshotStorage } from "@quorate/storage-rocksdb";
 
 const MIB = 1024 * 1024;
 
-/** Opens or creates the state in a data directory that has no log yet. */
+/** Opens or creates the state database (RocksDB) in a data directory that has no Raft log yet. */
 export function openState(directory: string): Promise<RocksSnapshotStorage<StateColumn>> {
   const budget = processMemory()?.budget ?? memoryBudget(undefined);
   return RocksSnapshotStorage.open<StateColumn>({

@@ -9,17 +9,14 @@ import {
 import { decodeSnapshotRows } from "@quorate/wire";
 import { openState } from "./open-state";
 
-/** One of the backups that make up a state. */
+/** One backup of the chain that a state is restored from. */
 export interface RestoredBackup {
   readonly kind: "full" | "incremental";
-  /**
-   * Its chunks, each an encoded `SnapshotRows`. They are valid only if all can be read without an error.
-   * Several incremental backups may follow each other here, with an empty chunk between them.
-   */
+  /** The backup's chunks, each an encoded `SnapshotRows`. The data is valid only if all chunks can be read without an error. The stream may hold several incremental backups, separated by an empty chunk. */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** HashKV of the source. */
+/** The HashKV result of the cluster that was backed up. */
 export interface ExpectedHash {
   readonly hash: number;
   readonly revision: number;
@@ -32,26 +29,26 @@ export interface StateRestoreRequest {
   /** The full backup comes first. */
   readonly backups: readonly RestoredBackup[];
   readonly revision: number;
-  /** The hash to check the result against. It is compared only if it is of the requested revision. */
+  /** The hash to check the restored state against. The check is skipped unless this hash was taken at the requested revision. */
   readonly expected?: ExpectedHash | undefined;
-  /** Default: the users, roles and quotas of the last backup. */
+  /** The users, roles and quotas to restore. Default: those of the last backup. */
   readonly access?: AuthAndQuotas | undefined;
-  /** The new cluster that the state bootstraps. If it is missing, the state stays in its cluster. */
+  /** The new cluster to bootstrap from the restored state. If this is missing, the state keeps the identity of the original cluster. */
   readonly bootstrap?: RestoreBootstrap | undefined;
-  /** Set if the thread has other work, which must not wait for more than a few milliseconds. */
+  /** True if the restore shares its thread with other work. The restore then blocks the thread for only a few milliseconds at a time. */
   readonly sharesThread?: boolean;
   readonly progress?: (rows: number) => void;
 }
 
-/** The revision would be so high that the cluster could run out of revisions. */
+/** Raising the restored revision as requested would make it so high that the cluster could run out of revisions. */
 export class RevisionLimitError extends Error {
   override readonly name = "RevisionLimitError";
   readonly code = "revision-limit";
 
   constructor(revision: number, bumpRevision: number) {
-    const most = Math.max(0, RESTORED_REVISION_MAX - revision);
+    const bumpMax = Math.max(0, RESTORED_REVISION_MAX - revision);
     super(
-      `Cannot raise revision ${revision} by ${bumpRevision}: the maximum is ${most}, so that the cluster never runs out of revisions`,
+      `Cannot raise revision ${revision} by ${bumpRevision}: the maximum is ${bumpMax}, so that the cluster never runs out of revisions`,
     );
   }
 }
@@ -71,10 +68,7 @@ export class HashMismatchError extends Error {
   }
 }
 
-/**
- * The number of rows of ordinary size that are hashed in one step before yielding: 1 MiB at most. Writing a
- * segment takes the agent dozens of event loop turns, and each waits for one step.
- */
+/** The number of rows that are hashed before yielding to the event loop: at most 1 MiB for rows of ordinary size. Steps are short because the backup agent may be writing a segment of a continuous backup on the same thread. That write takes dozens of event loop turns, and each turn waits for one step. */
 const HASH_ROWS_PER_STEP = 250;
 /** The compaction work per step for a restore that has its thread to itself: 16 MiB at most. */
 const COMPACTION_WORK_PER_STEP = 4000;
@@ -101,11 +95,11 @@ export async function restoreState(
   const isComparable = expected?.revision === revision;
   const hash = await computeHashKv(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  const finishing = restorer.finish(
+  const finishSteps = restorer.finish(
     bootstrap,
     request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP,
   );
-  return { position: await runYielding(finishing), hash };
+  return { position: await runYielding(finishSteps), hash };
 }
 
 /** Gives the rows of all backups to a restorer. */
@@ -113,7 +107,7 @@ export async function readBackups(
   restorer: StateRestorer,
   { backups, progress }: Pick<StateRestoreRequest, "backups" | "progress">,
 ): Promise<void> {
-  let rows = 0;
+  let rowCount = 0;
   for (const { kind, chunks } of backups) {
     restorer.begin(kind);
     for await (const chunk of chunks) {
@@ -123,9 +117,9 @@ export async function readBackups(
       }
       for (const section of decodeSnapshotRows(chunk)) {
         restorer.rows(section);
-        rows += section.keys.length;
+        rowCount += section.keys.length;
       }
-      progress?.(rows);
+      progress?.(rowCount);
     }
     restorer.end();
   }
@@ -140,9 +134,9 @@ async function runYielding<T>(steps: Generator<void, T>): Promise<T> {
 }
 
 async function computeHashKv(restorer: StateRestorer, compactRevision: number | undefined): Promise<number> {
-  using run = restorer.hashKv(compactRevision);
+  using hashComputation = restorer.hashKv(compactRevision);
   for (;;) {
-    const hash = run.step(HASH_ROWS_PER_STEP);
+    const hash = hashComputation.step(HASH_ROWS_PER_STEP);
     if (hash !== undefined) return hash;
     await yieldToOthers();
   }

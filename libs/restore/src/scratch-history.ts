@@ -16,7 +16,7 @@ import { readBackups } from "./restore-state";
 import type { KeyLookup, ScratchHashRequest } from "./scratch-state";
 
 export interface EventBatch {
-  /** The revision that the read has come to. */
+  /** The revision up to which the history has been scanned. */
   readonly reachedRevision: number;
   /** May be empty, so that the caller can show progress. */
   readonly events: readonly { readonly event: Event; readonly previous: KeyValue | undefined }[];
@@ -25,10 +25,7 @@ export interface EventBatch {
 /** A batch ends after this many events or bytes have been read, whether or not they match the filter. */
 const BATCH_LIMITS = { events: 1000, bytes: 4 * 1024 * 1024 };
 
-/**
- * The event history in a chain of backups, replayed into a temporary directory. A restore would compact it as
- * far as the cluster had. Here it reaches back to the last compaction before the full backup.
- */
+/** The event history of a chain of backups, replayed into a temporary directory. A normal restore compacts the history as far as the cluster had compacted it. This replay skips that compaction, so the history reaches back to the last compaction before the full backup. */
 export class ScratchHistory implements AsyncDisposable {
   private constructor(
     private readonly view: ReadView,
@@ -55,32 +52,32 @@ export class ScratchHistory implements AsyncDisposable {
   };
 
   /**
-   * Yields the events of the wanted keys in order.
+   * Yields the events of the keys that `isWanted` selects, in revision order.
    *
-   * @param after Not below the compact revision of the full backup.
+   * @param after The revision after which the events start. Must not be below the compact revision of the full backup.
    */
   *events(after: number, isWanted: (key: Uint8Array) => boolean): Generator<EventBatch, void> {
-    let matching: Event[] = [];
-    let reached = after;
-    let scanned = { events: 0, bytes: 0 };
-    const batch = (): EventBatch => {
-      const previous = previousKeyValues(this.view, matching, after as Revision);
+    let matchingEvents: Event[] = [];
+    let reachedRevision = after;
+    let scannedInBatch = { events: 0, bytes: 0 };
+    const buildBatch = (): EventBatch => {
+      const previous = previousKeyValues(this.view, matchingEvents, after as Revision);
       return {
-        reachedRevision: reached,
-        events: matching.map((event, index) => ({ event, previous: previous[index] })),
+        reachedRevision,
+        events: matchingEvents.map((event, index) => ({ event, previous: previous[index] })),
       };
     };
     for (const event of readEvents(this.view, (after + 1) as Revision)) {
-      reached = event.main;
-      if (isWanted(event.kv.key)) matching.push(event);
-      scanned.events += 1;
-      scanned.bytes += event.kv.value.length + event.historyBytes;
-      if (scanned.events < BATCH_LIMITS.events && scanned.bytes < BATCH_LIMITS.bytes) continue;
-      yield batch();
-      matching = [];
-      scanned = { events: 0, bytes: 0 };
+      reachedRevision = event.main;
+      if (isWanted(event.kv.key)) matchingEvents.push(event);
+      scannedInBatch.events += 1;
+      scannedInBatch.bytes += event.kv.value.length + event.historyBytes;
+      if (scannedInBatch.events < BATCH_LIMITS.events && scannedInBatch.bytes < BATCH_LIMITS.bytes) continue;
+      yield buildBatch();
+      matchingEvents = [];
+      scannedInBatch = { events: 0, bytes: 0 };
     }
-    yield batch();
+    yield buildBatch();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -18,7 +18,7 @@ export interface ScratchHashRequest extends Pick<
 /**
  * Restores backups into a temporary directory, to check that they can be restored.
  *
- * @returns HashKV at `revision`, with the compact revision of `expected` if that has the same revision.
+ * @returns The HashKV at `revision`. If `expected` is for that revision, its compact revision is used.
  * @throws As {@link restoreState}.
  */
 export async function hashInScratchDirectory({
@@ -34,7 +34,7 @@ export async function hashInScratchDirectory({
 /** Reads one key of a restored state. */
 export type KeyLookup = (key: Uint8Array) => KeyValue | undefined;
 
-const PAGE = { rows: 100, bytes: 4 * 1024 * 1024 };
+const PAGE_LIMITS = { rows: 100, bytes: 4 * 1024 * 1024 };
 
 /**
  * Restores backups into a temporary directory, and yields the key-values of a range page by page.
@@ -54,15 +54,15 @@ export async function* rangeInScratchDirectory(
   const directory = scratch.path;
   const { position } = await restoreState({ ...request, directory });
   await using storage = await openState(directory);
-  const defaults = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
-  const read = (range: Partial<KeyRange>) => {
-    const slice = rangeSlice(storage.store, { ...defaults, ...range }, position.revision, { ...PAGE });
+  const defaultRangeRequest = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
+  const readSlice = (range: Partial<KeyRange>) => {
+    const slice = rangeSlice(storage.store, { ...defaultRangeRequest, ...range }, position.revision, { ...PAGE_LIMITS });
     invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
     return slice;
   };
-  check?.((lookedUpKey) => read({ key: lookedUpKey }).response.kvs[0]);
+  check?.((lookedUpKey) => readSlice({ key: lookedUpKey }).response.kvs[0]);
   for (let from: Uint8Array | undefined = key; from !== undefined;) {
-    const slice = read({ key: from, rangeEnd });
+    const slice = readSlice({ key: from, rangeEnd });
     yield slice.response.kvs;
     from = slice.next;
   }

@@ -21,9 +21,7 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /**
-   * Set if the service's member runs the broker. The other members' brokers don't know this service's key.
-   */
+  /** True if the broker is run by the member that this service belongs to. The service then uses only that broker, because the other members' brokers don't know its key. */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -31,7 +29,7 @@ export interface ServiceConnectionOptions extends Pick<
   RetryingTransportOptions,
   "reconnectWaitMs" | "beforeMove" | "moveWithinMs" | "endsDeniedRequests"
 > {
-  /** Name in the broker's monitoring: `kv-gateway`. */
+  /** The service's name in the broker's monitoring, such as `kv-gateway`. */
   readonly service: string;
   /** Decides which subjects the service may use. */
   readonly role: BrokerRole;
@@ -39,28 +37,19 @@ export interface ServiceConnectionOptions extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
-  /**
-   * Restricts the connection to the messages of one cluster. By default it carries those of all clusters with
-   * this name.
-   */
+  /** Restricts the connection to the messages of one cluster. By default, the connection carries the messages of all clusters that share the cluster name. */
   readonly scope?: ClusterScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
   readonly logger: Pick<Logger, "warn">;
-  /**
-   * Called when the broker denies something that the service needs. It must exit the process, and may be
-   * called again until then.
-   */
+  /** Called when the broker denies a subject that the service needs. The callback must exit the process, and may be called again before the process has exited. */
   readonly failed?: ((error: BrokerDeniedError) => void) | undefined;
   /** The direct links, which carry some messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }
 
-/**
- * The liveness pings that all connections of this process share, if they go to the broker that this process
- * runs.
- */
+/** The liveness pings for the broker that this process runs itself. All connections of the process to that broker share these pings. */
 export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 
 /**
@@ -79,8 +68,7 @@ export async function connectService(
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
-  // Only connections that receive applications' requests need a memory limit. Those of a raft-node and those
-  // with a `purpose` don't.
+  // Only connections that receive applications' requests need a memory limit. A raft-node's connections and auxiliary connections (those with a `purpose`) don't receive such requests.
   const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {

@@ -18,27 +18,21 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /**
-   * Only a backup agent sets this. The members then know the age of its last backup even after it has exited.
-   */
+  /** Returns how recent the last backups are. Only a backup agent sets this, so that the members know the age of the last backup even after the agent has exited. */
   readonly backups?: () => BackupRecency;
 }
 
 /** How often the members are asked for their leader notices, because a notice may be lost. */
 const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
-const FORGET_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
+const FORGET_MEMBER_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/**
- * Sends heartbeats of a separate service to all members, and on disposal a notice of its graceful shutdown.
- * The members remember them, so every gateway can report a service that has died, even if a member on the
- * same machine has died with it.
- */
+/** Sends periodic heartbeats from a service that runs in its own process to all members. Disposing the result announces a graceful shutdown. The members remember the heartbeats, so every gateway can report a service that has died, even if a member on the same machine has died with it. */
 export function reportPresence(
   service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
 ): Disposable {
-  const sender = randomBytes(8).toString("hex");
+  const senderId = randomBytes(8).toString("hex");
   const startedAt = clock.now();
   const lastSeenAt = new Map<LeaderNotice["sender"], number>();
   let lastDiscoveryAt = -Infinity;
@@ -54,12 +48,11 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies StatusReports["presence"]);
-      // A fan-out sends on the feed subject, because the brokers' permissions don't let it use the status
-      // subject.
+      // A fan-out sends its heartbeat on the `feed` subject (over which it requests applied batches), because the brokers' permissions don't let it use the `status` subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
-        ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender, json } })
-        : encodeNodeQuery({ kind: "leave-note", note: { sender, kind: "presence", json } });
+        ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender: senderId, json } })
+        : encodeNodeQuery({ kind: "leave-note", note: { sender: senderId, kind: "presence", json } });
       for (const member of members)
         transport.publish(subjects.node(member, isFanout ? "feed" : "status"), payload);
     });
@@ -68,13 +61,13 @@ export function reportPresence(
     if (transport.status !== "connected") return;
     sendPresence(lastSeenAt.keys());
     for (const [member, seenAt] of lastSeenAt)
-      if (clock.now() - seenAt > FORGET_AFTER_MS) lastSeenAt.delete(member);
+      if (clock.now() - seenAt > FORGET_MEMBER_AFTER_MS) lastSeenAt.delete(member);
     if (lastSeenAt.size > 0 && clock.now() - lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return;
     lastDiscoveryAt = clock.now();
     transport.publish(subjects.leader, EMPTY_BYTES);
   };
 
-  const notices = transport.subscribe(subjects.leader, ({ payload }) => {
+  const noticeSubscription = transport.subscribe(subjects.leader, ({ payload }) => {
     const member = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload)?.sender;
     if (member === undefined) return;
     if (!lastSeenAt.has(member)) sendPresence([member]);
@@ -85,7 +78,7 @@ export function reportPresence(
   return {
     [Symbol.dispose]: () => {
       timer.cancel();
-      notices.unsubscribe();
+      noticeSubscription.unsubscribe();
       sendPresence(lastSeenAt.keys(), true);
     },
   };

@@ -3,8 +3,7 @@ import { asError } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Calls `exit` for each uncaught exception and unhandled rejection. It must end the process, because the
- * state after such an error is unknown.
+ * Calls `exit` for each uncaught exception and unhandled rejection. `exit` must end the process, because the state after such an error is unknown.
  *
  * @returns A function that removes the handlers, so that another part of the process can install its own.
  */
@@ -15,10 +14,7 @@ export function onUnexpectedError(exit: (error: Error) => void): () => void {
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
 }
 
-/**
- * Logs an unexpected exception that was caught while a client's request was read. It ends only that request
- * or its connection, and not the process.
- */
+/** Logs an unexpected exception that was caught while a client's request was being read. Such an exception ends only that request or its connection, and not the process. */
 export function logRequestBug(logger: Pick<Logger, "error">, error: unknown): void {
   logger.error("a request has met a bug, and was ended", { error: asError(error) });
 }
@@ -36,15 +32,15 @@ const DUPLICATE_SIGNAL_MS = 500;
  * @param stop Called once.
  */
 export function onStopSignals(logger: Logger, stop: (signal: NodeJS.Signals) => void): void {
-  let stoppedAt: number | undefined;
+  let firstSignalAt: number | undefined;
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => {
       const now = performance.now();
-      if (stoppedAt === undefined) {
-        stoppedAt = now;
+      if (firstSignalAt === undefined) {
+        firstSignalAt = now;
         return stop(signal);
       }
-      if (now - stoppedAt < DUPLICATE_SIGNAL_MS) return;
+      if (now - firstSignalAt < DUPLICATE_SIGNAL_MS) return;
       logger.warn("ending at once: asked a second time", { signal });
       process.exit(128 + constants.signals[signal]);
     });

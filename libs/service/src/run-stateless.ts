@@ -20,10 +20,7 @@ export const STATELESS_EXIT = {
   cannotStart: 64,
   /** No broker could be reached, or a broker refused the connection. */
   brokerUnavailable: 69,
-  /**
-   * The broker denies a subject that the process needs, the credentials can't be used, or the broker has
-   * unfit settings.
-   */
+  /** The broker denies a subject that the process needs, the credentials can't be used, or the broker's configuration is unsuitable. */
   brokerDenied: 76,
   /** A bug, or a full disk. */
   crashed: 70,
@@ -81,29 +78,29 @@ export function runStateless<Options extends StatelessOptions>(
 
   async function run(): Promise<never> {
     const tracing = startTracing({ service, instance: instanceId(name) }, process.env);
-    const started = startAndLog({
+    const startPromise = startAndLog({
       logger,
       tracer: tracing.tracer,
       directLink: createClientDirectLink(),
       failed: (error) => exitWithError("ending", error),
     });
-    started.catch(() => undefined); // handled below, unless a signal came first
-    const running = await Promise.race([started, stopRequested.then(() => undefined)]);
-    if (running === undefined) process.exit(STATELESS_EXIT.ok); // stopped while it waited for a broker
+    startPromise.catch(() => undefined); // handled below, unless a signal came first
+    const runningService = await Promise.race([startPromise, stopRequested.then(() => undefined)]);
+    if (runningService === undefined) process.exit(STATELESS_EXIT.ok); // stopped while it waited for a broker
     const signal = await stopRequested;
     logger.info("stopping", { signal });
-    await running.stop();
+    await runningService.stop();
     await tracing.shutdown();
     logger.info("stopped");
     process.exit(STATELESS_EXIT.ok);
   }
 
   async function startAndLog(environment: ProcessEnvironment): Promise<RunningService> {
-    const running = await start(options, environment);
-    const { clientUrls } = running;
+    const runningService = await start(options, environment);
+    const { clientUrls } = runningService;
     if (clientUrls === undefined) logger.info("up", { cluster });
     else logger.info("serving client requests", { urls: clientUrls, cluster });
-    return running;
+    return runningService;
   }
 }
 

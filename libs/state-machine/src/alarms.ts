@@ -6,17 +6,17 @@ import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Comman
 import type { StateBatch, StateView } from "./columns";
 import { rulesForVersion } from "./migrations/old-rules";
 
-/*
- * The rows of alarms in `meta`, one per active alarm, with an empty value:
+/**
+ * Each active alarm is a row in the column family `meta`, with an empty value and this key:
  *
- *   "alarm", type (1 byte), member id (8 bytes, big endian)
+ * "alarm", type (1 byte), member id (8 bytes, big endian)
  */
-const PREFIX = utf8("alarm");
-const TYPE_OFFSET = PREFIX.length;
+const ALARM_KEY_PREFIX = utf8("alarm");
+const TYPE_OFFSET = ALARM_KEY_PREFIX.length;
 const MEMBER_OFFSET = TYPE_OFFSET + 1;
 const ROW_KEY_BYTES = MEMBER_OFFSET + 8;
 
-/** These codes are stored, and members of different versions compare them. Never reuse or change one. */
+/** The stored code of each alarm type. Members of different versions compare these codes, so never reuse or change a code. */
 const TYPE_CODES: Readonly<Record<AlarmType, number>> = { "no-space": 1, corrupt: 2 };
 
 /** A change of the alarms in an apply batch. */
@@ -30,26 +30,26 @@ interface AlarmChange {
  * are kept in memory, in the order of their rows.
  */
 export class Alarms {
-  #active: readonly Alarm[];
+  #activeAlarms: readonly Alarm[];
   /** The changes of the current batch. */
   #changes: AlarmChange[] = [];
 
   constructor(view: StateView) {
-    this.#active = storedAlarms(view);
+    this.#activeAlarms = loadAlarms(view);
   }
 
-  /** Ordered by type and member. A returned list never changes. */
+  /** The active alarms, ordered by type and member. A returned list is never modified. */
   get active(): readonly Alarm[] {
-    return this.#active;
+    return this.#activeAlarms;
   }
 
-  /** The number of changes in this batch. `encodedChanges` takes it as a position. */
+  /** The number of alarm changes in the current apply batch. Pass it to `encodedChanges` later to get only the changes made since. */
   get changeCount(): number {
     return this.#changes.length;
   }
 
   ofType(type: AlarmType | undefined): readonly Alarm[] {
-    return type === undefined ? this.#active : this.#active.filter((alarm) => alarm.type === type);
+    return type === undefined ? this.#activeAlarms : this.#activeAlarms.filter((alarm) => alarm.type === type);
   }
 
   /**
@@ -59,31 +59,31 @@ export class Alarms {
    */
   change({ action, type, memberId }: AlarmRequest): AlarmsResponse["alarms"] {
     if (type === undefined) return [];
-    const existing = this.#active.find((alarm) => alarm.type === type && alarm.memberId === memberId);
+    const existing = this.#activeAlarms.find((alarm) => alarm.type === type && alarm.memberId === memberId);
     if (action === "activate" && existing !== undefined) return [existing];
     if (action === "deactivate" && existing === undefined) return [];
     const alarm = existing ?? { type, memberId };
-    const others = this.#active.filter((other) => other !== existing);
-    this.#active = action === "activate" ? [...others, alarm].sort(compareAlarms) : others;
+    const others = this.#activeAlarms.filter((other) => other !== existing);
+    this.#activeAlarms = action === "activate" ? [...others, alarm].sort(compareAlarms) : others;
     this.#changes.push({ action, alarm });
     return [alarm];
   }
 
   /** Returns the error if an active alarm forbids the command. */
   checkCommand(command: Command, membership: Membership): AlarmError | undefined {
-    if (this.#active.length === 0) return undefined;
+    if (this.#activeAlarms.length === 0) return undefined;
     if (this.#isCorrupt(membership) && changesData(command)) return { code: "corrupt-cluster" };
     if (this.ofType("no-space").length > 0 && addsData(command)) return { code: "no-space" };
     return undefined;
   }
 
   #isCorrupt(membership: Membership): boolean {
-    const corrupt = this.ofType("corrupt");
-    if (!rulesForVersion(membership.clusterVersion).toleratesCorruptMinority) return corrupt.length > 0;
-    return !hasHealthyMajority(corrupt, membership);
+    const corruptAlarms = this.ofType("corrupt");
+    if (!rulesForVersion(membership.clusterVersion).toleratesCorruptMinority) return corruptAlarms.length > 0;
+    return !hasHealthyMajority(corruptAlarms, membership);
   }
 
-  /** The changes from position `from` on, in the form that the effect hash covers. */
+  /** Encodes the alarm changes from position `from` on, as input for the effect hash (the hash by which members compare their applied changes). */
   encodedChanges(from: number): Uint8Array {
     const changes = this.#changes.slice(from);
     if (changes.length === 0) return EMPTY_BYTES;
@@ -105,21 +105,16 @@ export class Alarms {
   }
 }
 
-/**
- * True if the corrupt members are known and a majority of healthy ones is left. Corrupt members are fenced
- * and take no part, so writes are as safe as if these members were down. An alarm without a member id means
- * that no majority agrees on the state. Removed members don't count. With a witness, a healthy half is
- * enough.
- */
+/** True if every CORRUPT alarm names a known member, and the healthy members are still a majority. Corrupt members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Removed members don't count. With a witness, half of the voters is enough. */
 function hasHealthyMajority(
-  corrupt: readonly Alarm[],
+  corruptAlarms: readonly Alarm[],
   { members, removed, configuration }: Membership,
 ): boolean {
-  if (corrupt.length === 0) return true;
-  const hasAlarm = (id: bigint): boolean => corrupt.some(({ memberId }) => memberId === id);
-  const isKnown = ({ memberId }: Alarm): boolean =>
+  if (corruptAlarms.length === 0) return true;
+  const hasAlarm = (id: bigint): boolean => corruptAlarms.some(({ memberId }) => memberId === id);
+  const namesKnownMember = ({ memberId }: Alarm): boolean =>
     members.some(({ id }) => id === memberId) || removed.some((id) => id === memberId);
-  return corrupt.every(isKnown) && couldBeQuorum(configuration, (id) => !hasAlarm(id));
+  return corruptAlarms.every(namesKnownMember) && couldBeQuorum(configuration, (id) => !hasAlarm(id));
 }
 
 /**
@@ -138,16 +133,16 @@ function changesData(command: Command): boolean {
   return !["alarm", "auth", "quota", "lease-checkpoint"].includes(command.kind);
 }
 
-function storedAlarms(view: StateView): Alarm[] {
+function loadAlarms(view: StateView): Alarm[] {
   const alarms: Alarm[] = [];
-  using rows = view.scan("meta", PREFIX, afterPrefix(PREFIX));
+  using rows = view.scan("meta", ALARM_KEY_PREFIX, afterPrefix(ALARM_KEY_PREFIX));
   for (let row = rows.next(); row !== undefined; row = rows.next()) alarms.push(decodeAlarmKey(row.key));
   return alarms;
 }
 
 function rowKey({ type, memberId }: Alarm): Uint8Array {
   const key = new Uint8Array(ROW_KEY_BYTES);
-  key.set(PREFIX);
+  key.set(ALARM_KEY_PREFIX);
   key[TYPE_OFFSET] = TYPE_CODES[type];
   new DataView(key.buffer).setBigUint64(MEMBER_OFFSET, memberId);
   return key;

@@ -1,20 +1,14 @@
-/** A member's report in the log about an entry that it can't apply. */
+/** A report, written to the Raft log, in which a member states that it can't apply an entry. */
 export interface ApplyReport {
-  /** The index of the entry. */
+  /** The index of the entry that can't be applied. */
   readonly index: number;
   /** The reporting member, or {@link OPERATOR} if an operator decides for the members that don't respond. */
   readonly memberId: bigint;
-  /** Rises with each report of a member, also after restarts, so that a delayed older report is ignored. */
+  /** A sequence number that rises with each report of a member, even across restarts. It lets a delayed older report be ignored. */
   readonly attempt: number;
-  /**
-   * Positions of the failing requests in the entry. Empty: the member withdraws its last report and tries
-   * again.
-   */
+  /** The positions, within the entry, of the requests that fail to apply. An empty list withdraws the member's last report, because the member is trying to apply the entry again. */
   readonly failing: readonly number[];
-  /**
-   * The member lost the end of its state and may have applied the entry before. Then only an operator can
-   * decide.
-   */
+  /** True if the member has lost the newest part of its state, and so may have applied the entry earlier. Then only an operator can decide to skip the failing requests. */
   readonly mayHaveApplied: boolean;
 }
 
@@ -22,7 +16,7 @@ export interface ApplyReport {
 export const OPERATOR = 0n;
 
 /**
- * Decides which requests of an entry are void, from the reports after that entry in the log.
+ * Decides which requests of an unappliable entry are void (skipped by all members), from the members' reports that follow the entry in the log.
  *
  * A request is void only after every member has reported that it can't apply the entry. A member that has
  * applied the entry never reports it. If the member has lost the end of its state, it can't know, and sets
@@ -33,45 +27,45 @@ export const OPERATOR = 0n;
  */
 export class ApplyReports {
   readonly #reports = new Map<bigint, ApplyReport>();
-  readonly #attempts = new Map<bigint, number>();
-  readonly #voided = new Set<number>();
-  #rounds = 0;
+  readonly #lastAttemptByMember = new Map<bigint, number>();
+  readonly #voidedPositions = new Set<number>();
+  #decisionCount = 0;
 
   /** @param members All voters and learners at that entry. */
   constructor(private readonly members: readonly bigint[]) {}
 
-  /** Positions of the void requests. */
+  /** The positions, within the entry, of the requests that all members skip. */
   get voided(): ReadonlySet<number> {
-    return this.#voided;
+    return this.#voidedPositions;
   }
 
-  /** The number of decisions so far. */
+  /** How often requests of this entry have been declared void so far. */
   get rounds(): number {
-    return this.#rounds;
+    return this.#decisionCount;
   }
 
   /** Returns the attempt number of a member's last report in the log, or 0 if there is none. */
   lastAttempt(memberId: bigint): number {
-    return this.#attempts.get(memberId) ?? 0;
+    return this.#lastAttemptByMember.get(memberId) ?? 0;
   }
 
-  /** Adds the next report from the log. It must be about this entry. */
+  /** Adds the next report from the log. The report must be about the entry that this object tracks. */
   add(report: ApplyReport): void {
     const { memberId, attempt, failing } = report;
-    if (memberId === OPERATOR) return this.#decide();
+    if (memberId === OPERATOR) return this.#voidFailingRequests();
     if (!this.members.includes(memberId) || attempt <= this.lastAttempt(memberId)) return;
-    this.#attempts.set(memberId, attempt);
+    this.#lastAttemptByMember.set(memberId, attempt);
     if (failing.length === 0) this.#reports.delete(memberId);
     else this.#reports.set(memberId, report);
-    const isCertain = [...this.#reports.values()].every(({ mayHaveApplied }) => !mayHaveApplied);
-    if (isCertain && this.#reports.size === this.members.length) this.#decide();
+    const noMemberMayHaveApplied = [...this.#reports.values()].every(({ mayHaveApplied }) => !mayHaveApplied);
+    if (noMemberMayHaveApplied && this.#reports.size === this.members.length) this.#voidFailingRequests();
   }
 
-  #decide(): void {
+  #voidFailingRequests(): void {
     if (this.#reports.size === 0) return;
     for (const { failing } of this.#reports.values())
-      for (const position of failing) this.#voided.add(position);
+      for (const position of failing) this.#voidedPositions.add(position);
     this.#reports.clear();
-    this.#rounds += 1;
+    this.#decisionCount += 1;
   }
 }

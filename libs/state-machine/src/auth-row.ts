@@ -13,7 +13,7 @@ import {
 import { assertKnownFormat } from "./cluster-version";
 import type { StateColumn, StateBatch, StateView } from "./columns";
 
-/** The key of the row of `meta` with all users and roles. The row is missing if there have never been any. */
+/** The key of the row in the column family `meta` that holds all users and roles. The row is missing if no user or role has ever existed. */
 const AUTH_ROW_KEY = utf8("auth");
 
 /** The users and roles. They are replicated state and changed only by commands. */
@@ -36,11 +36,11 @@ export class AuthStore {
   }
 
   change(command: AuthCommand): AuthError | undefined {
-    const next = changeAuth(this.state, command);
-    if ("code" in next) return next;
-    if (next === this.state) return undefined;
-    this.#access = new AccessControl(next);
-    this.#pendingRow = encodeAuth(next);
+    const stateOrError = changeAuth(this.state, command);
+    if ("code" in stateOrError) return stateOrError;
+    if (stateOrError === this.state) return undefined;
+    this.#access = new AccessControl(stateOrError);
+    this.#pendingRow = encodeAuth(stateOrError);
     return undefined;
   }
 
@@ -65,8 +65,7 @@ export function storeAuth(batch: StateBatch, state: AuthState): void {
 }
 
 /**
- * Returns the value of a row as backups and restored states have it: without the token signing key. Anyone
- * who knows this key can log in as any user.
+ * Returns a row's value as it is stored in backups and restored states: the token signing key is removed from the auth row. Anyone who knows that key can log in as any user.
  *
  * @throws {UnsupportedVersionError} A newer build wrote the row.
  */
@@ -75,12 +74,7 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
   return encodeAuth({ ...decodeAuthRow(value), tokenKey: "" });
 }
 
-/**
- * Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for
- * any other row.
- *
- * @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`.
- */
+/** Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for any other row. */
 export function tryDecodeAuthRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
   return equalBytes(key, AUTH_ROW_KEY) ? { ...decodeAuthRow(value), tokenKey: "" } : undefined;
 }

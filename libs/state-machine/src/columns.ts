@@ -1,10 +1,7 @@
 import { binaryString } from "@quorate/base";
 import { KEY_BYTES_MAX, type MvccColumn, type ReadView, type WriteBatch } from "@quorate/mvcc";
 
-/**
- * The columns of applied state. `meta` holds the applied position and the store's revisions, in the same
- * batch.
- */
+/** The RocksDB column families of the applied state. `meta` holds the applied position and the store's revisions, and is written in the same batch as the data. */
 export type StateColumn = MvccColumn | "lease" | "meta";
 
 /** How a column is used: which hashes, snapshots, backups and exports include it. */
@@ -17,7 +14,7 @@ export interface ColumnUse {
    */
   readonly isInSnapshots: boolean;
   readonly isInFullBackups: boolean;
-  /** The rows in an incremental backup. "none" needs a column that is rebuilt from the rows of `event`. */
+  /** Which rows of the column an incremental backup contains. "none" is allowed only for a column that can be rebuilt from the rows of `event`. */
   readonly inIncrementalBackups: "all" | "changed" | "none";
   /**
    * Whether the column is part of `etcdctl snapshot save`. If users can change the column, `quorate export`
@@ -31,13 +28,9 @@ export interface ColumnUse {
 }
 
 /**
- * The list of columns. Everything that stores, sends or hashes rows reads it. CONTRIBUTING.md has the steps
- * for a new column.
+ * The table of all column families. All code that stores, sends or hashes rows reads this table. CONTRIBUTING.md has the steps for adding a column.
  *
- * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't
- * be judged without its compact revision. The other columns of which incremental backups have "all" rows
- * follow, so that they can be read without the keys. `event` comes last, because etcd stores changes by
- * revision.
+ * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't be interpreted without its compact revision. Next come the other columns that incremental backups contain in full, so that they can be read without reading the user keys. `event` comes last, because etcd stores changes by revision.
  */
 export const COLUMN_USES = {
   meta: {
@@ -87,10 +80,7 @@ export const COLUMN_USES = {
   },
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
 
-/**
- * The rows of `meta`, by the beginning of their keys. A "member" row differs between members with the same
- * state, so backups neither compare nor continue it.
- */
+/** The rows of the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member" row may differ between members with the same state, so backups neither compare it nor carry it forward. */
 export const META_ROWS = {
   format: "cluster",
   applied: "cluster",
@@ -104,19 +94,15 @@ export const META_ROWS = {
 
 export type MetaRow = keyof typeof META_ROWS;
 
-/**
- * Returns the kind of a row of `meta`, or `undefined` if {@link META_ROWS} doesn't list it.
- *
- * @returns `undefined` if the table lacks the row.
- */
+/** Returns the kind of a row of `meta`, or `undefined` if {@link META_ROWS} doesn't list it. */
 export function metaRowKind(key: Uint8Array): MetaRow | undefined {
   const text = binaryString(key);
-  return (Object.keys(META_ROWS) as MetaRow[]).find((row) => text.startsWith(row));
+  return (Object.keys(META_ROWS) as MetaRow[]).find((rowPrefix) => text.startsWith(rowPrefix));
 }
 
 export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean {
-  const row = column === "meta" ? metaRowKind(key) : undefined;
-  return row !== undefined && META_ROWS[row] === "member";
+  const rowKind = column === "meta" ? metaRowKind(key) : undefined;
+  return rowKind !== undefined && META_ROWS[rowKind] === "member";
 }
 
 /**
@@ -129,10 +115,7 @@ export type ExportedColumn = {
 
 export const STATE_COLUMNS = Object.keys(COLUMN_USES) as readonly StateColumn[];
 export const SMALL_COLUMNS = columnsWith(({ isSmall }) => isSmall);
-/**
- * About the longest row key, for the columns whose row keys contain a user's key. `history` stores each zero
- * byte as two.
- */
+/** The approximate maximum length of a row key, for the columns whose row keys contain a user's key. `history` needs twice as much, because it escapes each zero byte as two bytes. */
 export const ROW_KEY_BYTES_MAX: Readonly<Partial<Record<StateColumn, number>>> = {
   lease: KEY_BYTES_MAX,
   latest: KEY_BYTES_MAX,

@@ -93,8 +93,7 @@ function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest)
   const range = { key, rangeEnd: undefined };
   return (
     access.checkWrite(caller, range) ??
-    // Attaching a key to a lease needs write access to the lease's keys: the end of the lease would delete
-    // the key, and its keys show who else uses it.
+    // Attaching a key to a lease needs write access to all keys of that lease. The end of the lease would delete the new key, and only the attached keys show who else uses the lease.
     (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
     (prevKv ? access.checkRead(caller, range) : undefined)
   );
@@ -109,16 +108,13 @@ function authorizeDelete(
   );
 }
 
-/**
- * Checks both branches of a transaction, because which one runs would reveal something about the compared
- * keys.
- */
+/** Checks the permissions for both branches of a transaction. If only the executed branch were checked, the result would reveal something about the compared keys. */
 function authorizeTxn(
   context: CallerAccess,
   { compare, success, failure }: TxnRequest,
 ): AuthError | undefined {
   return (
-    firstError(compare, (compared) => context.access.checkRead(context.caller, compared)) ??
+    firstError(compare, (comparison) => context.access.checkRead(context.caller, comparison)) ??
     firstError([...success, ...failure], (operation) => authorizeOperation(context, operation)) ??
     // Even an empty transaction reveals the revision, so it needs a valid user.
     context.access.checkUser(context.caller)

@@ -2,14 +2,14 @@ import { assertNever, crc32, ScratchMemory, writeUint64 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { CommandOutcome, StateError } from "./types";
 
-/** The effects of one entry. They don't depend on how entries are batched. */
+/** The changes that applying one log entry has made, as input for the effect hash. These changes don't depend on how entries are batched. */
 export interface EntryEffects {
   readonly index: number;
   /** The store's revision and compact revision after the entry. */
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
-  /** The first events of the entry, if steps have written them. */
+  /** The checksum of the entry's first events, if the entry was applied in several steps and earlier steps have already written those events. */
   readonly writtenEvents?: Checksum | undefined;
   /** The encoded events of the entry, after `writtenEvents`. */
   readonly events: Uint8Array;
@@ -28,18 +28,15 @@ export interface Checksum {
   readonly length: number;
 }
 
-export function extendChecksum(before: Checksum | undefined, bytes: Uint8Array): Checksum {
-  return { crc: chainBytes(bytes, before?.crc ?? 0), length: (before?.length ?? 0) + bytes.length };
+export function extendChecksum(previousChecksum: Checksum | undefined, bytes: Uint8Array): Checksum {
+  return { crc: chainBytes(bytes, previousChecksum?.crc ?? 0), length: (previousChecksum?.length ?? 0) + bytes.length };
 }
 
 const HEADER_BYTES = 24;
 const FRAME_SCRATCH = new ScratchMemory();
 
-/**
- * The effect hash after an entry, computed from the hash before it. Members with different hashes at the same
- * index have diverged. CRC-32 finds accidental differences; it can't detect forged ones.
- */
-export function chainEffects(before: number, effects: EntryEffects): number {
+/** Computes the effect hash (a running hash over the changes of all applied entries) after an entry, from the hash before that entry. Members with different hashes at the same index have diverged. CRC-32 detects accidental differences, but not forged ones. */
+export function chainEffects(previousHash: number, effects: EntryEffects): number {
   const { outcomes } = effects;
   const frame = FRAME_SCRATCH.allocate(HEADER_BYTES + outcomes.length);
   writeUint64(frame, 0, effects.index);
@@ -47,7 +44,7 @@ export function chainEffects(before: number, effects: EntryEffects): number {
   writeUint64(frame, 16, effects.compactRevision + 1);
   for (let index = 0; index < outcomes.length; index += 1)
     frame[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
-  let hash = crc32(frame, before);
+  let hash = crc32(frame, previousHash);
   hash = chainChecksum(effects.writtenEvents, hash);
   hash = chainBytes(effects.events, hash);
   hash = chainBytes(effects.leases, hash);
@@ -56,21 +53,21 @@ export function chainEffects(before: number, effects: EntryEffects): number {
   return chainBytes(effects.auth, hash);
 }
 
-function chainBytes(bytes: Uint8Array, chained: number): number {
-  return bytes.length === 0 ? chained : crc32(bytes, chained);
+function chainBytes(bytes: Uint8Array, previousHash: number): number {
+  return bytes.length === 0 ? previousHash : crc32(bytes, previousHash);
 }
 
 /**
  * Computes the result of `chainBytes` from a checksum, without the bytes. This works because a CRC is linear:
  * crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed).
  */
-function chainChecksum(checksum: Checksum | undefined, chained: number): number {
-  if (checksum === undefined) return chained;
+function chainChecksum(checksum: Checksum | undefined, previousHash: number): number {
+  if (checksum === undefined) return previousHash;
   const zeros = new Uint8Array(Math.min(checksum.length, 64 * 1024));
-  let inverted = ~chained >>> 0;
+  let crcOfZeros = ~previousHash >>> 0;
   for (let bytesLeft = checksum.length; bytesLeft > 0; bytesLeft -= zeros.length)
-    inverted = crc32(zeros.subarray(0, bytesLeft), inverted);
-  return (~inverted ^ checksum.crc) >>> 0;
+    crcOfZeros = crc32(zeros.subarray(0, bytesLeft), crcOfZeros);
+  return (~crcOfZeros ^ checksum.crc) >>> 0;
 }
 
 /**

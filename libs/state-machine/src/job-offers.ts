@@ -23,20 +23,13 @@ import {
 import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
-/**
- * How long an offer lasts. If a worker dies before it claims its offered jobs, they wait this long. Claims
- * need less time, even in a busy cluster.
- */
+/** How long a job stays reserved for the worker that it was offered to. If the worker dies before it claims the job, the job waits this long. A claim takes less time than this, even in a busy cluster. */
 export const OFFER_TTL_MS = 2000;
-/**
- * How often a search restarts at the front of its queue, where an older job may have become ready again. In
- * between, a search continues where the last one stopped, so that its cost doesn't grow with the number of
- * workers.
- */
+/** How often the search for ready jobs restarts at the front of a queue, where an older job may have become ready again. In between, each search continues where the previous search stopped, so that its cost doesn't grow with the number of workers. */
 export const RESCAN_INTERVAL_MS = 100;
-/** The memory limit of each table. Above it, the oldest entries are evicted. */
-const BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
-/** The memory of an entry besides its name. */
+/** The memory limits of the in-memory tables: one for the job offers, and one for each other table. Above its limit, a table evicts its oldest entries. */
+const TABLE_BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
+/** The bytes that a table entry uses in addition to its key. */
 const ENTRY_OVERHEAD_BYTES = 160;
 
 export interface JobRequest {
@@ -49,21 +42,21 @@ export interface JobRequest {
 export type OfferingStore = Pick<StateMachine, "read" | "mayReadAndWrite" | "position">;
 type RangeRead = Extract<ReadCommand, { readonly kind: "slice" }>;
 
-/** The offers that one response has made to a worker. */
+/** The group of jobs that one response has offered to a worker. */
 interface OfferRound {
   isOver: boolean;
-  /** The key of its last job. */
+  /** The key of the last job in the group. */
   readonly lastKey: string | undefined;
 }
 
 interface Offer {
-  /** The mod revision of the job's key. A job that becomes ready again has a new one. */
+  /** The mod revision of the job's key when it was offered. A job that becomes ready again has a new mod revision. */
   readonly revision: number;
   round: OfferRound;
 }
 
 /** Where the last search in a queue has stopped. */
-interface Cursor {
+interface QueueCursor {
   readonly key: string;
   /** When a search last began at the front. */
   readonly lastRescanAt: number;
@@ -77,13 +70,13 @@ interface SearchResult {
 }
 
 export class JobOffers {
-  readonly #offers = new ExpiringMap<Offer>(BYTES_MAX.offers);
-  /** The last round of each worker. */
-  readonly #rounds = new ExpiringMap<OfferRound>(BYTES_MAX.others);
-  readonly #cursors = new ExpiringMap<Cursor>(BYTES_MAX.others);
+  readonly #offers = new ExpiringMap<Offer>(TABLE_BYTES_MAX.offers);
+  /** The most recent group of offers of each worker. */
+  readonly #lastRoundByWorker = new ExpiringMap<OfferRound>(TABLE_BYTES_MAX.others);
+  readonly #cursors = new ExpiringMap<QueueCursor>(TABLE_BYTES_MAX.others);
 
   /**
-   * Serves a range over the ready jobs of a queue, with up to `limit` of them.
+   * Serves a range request over the ready jobs of a queue, and reserves up to `limit` jobs for the worker.
    *
    * @param now The time in milliseconds.
    * @returns `undefined` if the read must be served as an ordinary range. That includes callers who may not
@@ -100,23 +93,21 @@ export class JobOffers {
   ): ReadOutcome | undefined {
     const { request, caller } = read;
     if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
-    for (const table of [this.#offers, this.#rounds, this.#cursors]) table.evict(now);
-    // The name includes the whole range, because a cursor must lie in the one for which the caller's
-    // permission was checked.
-    const queue = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
-    const worker = `${queue} ${jobRequest.worker}`;
-    const previousRound = this.#rounds.get(worker);
+    for (const table of [this.#offers, this.#lastRoundByWorker, this.#cursors]) table.evict(now);
+    // The queue's id includes the whole key range, because a cursor must lie in the range for which the caller's permission was checked.
+    const queueId = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
+    const workerId = `${queueId} ${jobRequest.worker}`;
+    const previousRound = this.#lastRoundByWorker.get(workerId);
     if (previousRound !== undefined) previousRound.isOver = true;
-    // The worker has not claimed all jobs of its last round, for example because its request was retried.
-    // They lie before the cursor, so the cursor is reset.
-    if (previousRound?.lastKey !== undefined && isReady(previousRound.lastKey, read, store))
-      this.#cursors.delete(queue);
+    // The worker has not claimed all jobs of its previous offer, for example because its request was retried. These jobs lie before the cursor, so the cursor is reset.
+    if (previousRound?.lastKey !== undefined && isJobReady(previousRound.lastKey, read, store))
+      this.#cursors.delete(queueId);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
     if (jobRequest.isLeaving) return { ok: true, kind: "range", response };
 
     const search = (from: Uint8Array): SearchResult =>
       this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
-    const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queue);
+    const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queueId);
     let lastRescanAt = cursor?.lastRescanAt ?? -Infinity;
     let result =
       now < lastRescanAt + RESCAN_INTERVAL_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
@@ -125,12 +116,12 @@ export class JobOffers {
       lastRescanAt = now;
     }
     this.#cursors.set(
-      queue,
+      queueId,
       { key: binaryString(result.stoppedAt), lastRescanAt },
       now,
       result.stoppedAt.length,
     );
-    this.#beginRound(worker, result.jobs, now);
+    this.#beginRound(workerId, result.jobs, now);
     return {
       ok: true,
       kind: "range",
@@ -141,7 +132,7 @@ export class JobOffers {
   #beginRound(worker: string, jobs: readonly KeyValue[], now: number): void {
     const lastKey = jobs.at(-1)?.key;
     const round = { isOver: false, lastKey: lastKey && binaryString(lastKey) };
-    this.#rounds.set(worker, round, now, lastKey?.length);
+    this.#lastRoundByWorker.set(worker, round, now, lastKey?.length);
     for (const job of jobs) this.#offer(job, round, now);
   }
 
@@ -152,16 +143,16 @@ export class JobOffers {
     let hasSkippedOffered = false;
     let from = read.request.key;
     for (let pageRows = limit; !isSpent(budget); pageRows *= 2) {
-      // The rows end before the limit is exceeded, so the rest of the range isn't counted.
+      // The row budget equals the request's limit, so the read stops there and doesn't count the rest of the range.
       const rows = Math.min(pageRows, budget.rows);
-      const page = { bytes: budget.bytes, rows };
+      const pageBudget = { bytes: budget.bytes, rows };
       const request = { ...read.request, key: from, limit: rows };
-      if (isEmptyRange(request)) break; // no permission covers it
+      if (isEmptyRange(request)) break; // an empty range would fail the permission check
       // The jobs of earlier pages stay valid, because nothing is applied during a search.
-      const outcome = store.read({ ...read, request }, page);
+      const outcome = store.read({ ...read, request }, pageBudget);
       invariant(outcome.ok && outcome.kind === "range", "a permitted range of current keys is answered");
-      budget.bytes = page.bytes;
-      budget.rows -= rows - page.rows;
+      budget.bytes = pageBudget.bytes;
+      budget.rows -= rows - pageBudget.rows;
       for (const job of outcome.response.kvs) {
         if (this.#isOffered(job)) hasSkippedOffered = true;
         else if (excludedValue.length === 0 || !equalBytes(job.value, excludedValue)) jobs.push(job);
@@ -179,25 +170,22 @@ export class JobOffers {
     return offer?.revision === modRevision && !offer.round.isOver;
   }
 
-  /**
-   * Records an offer. A job that is offered again keeps its expiry time. Otherwise a worker that polls and
-   * never claims could withhold it from the others.
-   */
+  /** Records that a job is offered. A job that is offered again keeps its expiry time. Otherwise a worker that polls but never claims could withhold the job from other workers. */
   #offer({ key, modRevision }: KeyValue, round: OfferRound, now: number): void {
-    const name = binaryString(key);
-    const existing = this.#offers.get(name);
-    if (existing?.revision === modRevision) existing.round = round;
-    else this.#offers.set(name, { revision: modRevision, round }, now);
+    const jobKey = binaryString(key);
+    const existingOffer = this.#offers.get(jobKey);
+    if (existingOffer?.revision === modRevision) existingOffer.round = round;
+    else this.#offers.set(jobKey, { revision: modRevision, round }, now);
   }
 }
 
-function isReady(key: string, read: RangeRead, store: OfferingStore): boolean {
+function isJobReady(key: string, read: RangeRead, store: OfferingStore): boolean {
   const request = { ...read.request, key: binaryStringToBytes(key), rangeEnd: undefined, countOnly: true };
   const outcome = store.read({ ...read, request });
   return outcome.ok && outcome.kind === "range" && outcome.response.count > 0;
 }
 
-/** Whether a request is for the first keys of a range, as they are now. */
+/** Whether a request simply asks for the first keys of a range at the current revision, without sorting or filters. */
 function isPlainPage(request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, revision } = request;
   return (
@@ -241,8 +229,8 @@ class ExpiringMap<Value> {
   }
 
   evict(now: number): void {
-    for (const [name, { expiresAt: until }] of this.#entries) {
-      if (until > now && this.#bytes <= this.bytesMax) return;
+    for (const [name, { expiresAt }] of this.#entries) {
+      if (expiresAt > now && this.#bytes <= this.bytesMax) return;
       this.delete(name);
     }
   }

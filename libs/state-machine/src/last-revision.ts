@@ -11,7 +11,7 @@ export const LAST_REVISION = Number.MAX_SAFE_INTEGER as Revision;
  */
 export const RESTORED_REVISION_MAX = 2 ** 52;
 
-const TAKES_REVISION: ReadonlySet<Command["kind"]> = new Set([
+const COMMANDS_THAT_NEED_REVISION: ReadonlySet<Command["kind"]> = new Set([
   "put",
   "delete-range",
   "txn",
@@ -19,7 +19,7 @@ const TAKES_REVISION: ReadonlySet<Command["kind"]> = new Set([
   "lease-expire",
 ] as const);
 
-/** The error for a command that may need a revision when the last one is used up. */
+/** Returns an error if the command may need a new revision, but the highest possible revision is already used. */
 export function checkRevisionExhausted(
   { kind }: Command,
   state: { readonly revision: Revision; readonly clusterVersion: number },
@@ -27,6 +27,6 @@ export function checkRevisionExhausted(
   const isRefused =
     state.revision >= LAST_REVISION &&
     rulesForVersion(state.clusterVersion).stopsAtLastRevision &&
-    TAKES_REVISION.has(kind);
+    COMMANDS_THAT_NEED_REVISION.has(kind);
   return isRefused ? { code: "no-revision-left" } : undefined;
 }

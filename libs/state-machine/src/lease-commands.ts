@@ -51,10 +51,7 @@ export function revokeLease(store: LeaseStore, { id }: LeaseRevokeRequest): Comm
   return { ok: true, response: { kind: "lease-revoke", response: { revision } } };
 }
 
-/**
- * Ends an expired lease. Does nothing if the entry is from another leader's term or means an earlier lease
- * with the same id.
- */
+/** Ends an expired lease. Does nothing if the request was made in another term than that of its entry, or if it refers to an earlier lease with the same id. */
 export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpireRequest): CommandOutcome {
   const record = store.leases.find(id);
   const expired = term === store.entry.term && record?.sequence === sequence;
@@ -80,5 +77,5 @@ export function checkpointLeases(
 
 /** Deletes the attached keys in key order, all at one revision. Without keys no revision is used. */
 function deleteKeys({ session, leases }: LeaseStore, { id }: LeaseRecord): void {
-  for (const names of leases.detachAllKeys(id)) session.deleteKeys(names);
+  for (const keyPage of leases.detachAllKeys(id)) session.deleteKeys(keyPage);
 }

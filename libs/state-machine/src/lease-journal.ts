@@ -4,10 +4,7 @@ import type { StateView } from "./columns";
 import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
-/**
- * The name of a pseudo-column in continuous backups, which replaces the column `lease`. It has only the
- * records of the leases that have changed. A lease that has ended has an empty value.
- */
+/** The name of a pseudo column family that replaces `lease` in continuous backups. It holds only the records of the leases that have changed. A lease that has ended has an empty value. */
 export const CHANGED_LEASES = "changed-leases";
 
 export interface ChangedLeases {
@@ -16,14 +13,10 @@ export interface ChangedLeases {
   readonly values: readonly Uint8Array[];
 }
 
-/** At least this many changes are kept, and at most twice as many. */
+/** The journal keeps at least this many lease changes, and at most twice as many. */
 const RETAINED_CHANGES = 5000;
 
-/**
- * Remembers which leases the latest entries have changed. Leases have no history in the store, so without
- * this a backup that is made each second would have to read all of them. It is no part of the replicated
- * state.
- */
+/** Remembers which leases the latest entries have changed. Leases have no history in the store, so without this journal a continuous backup would have to read all leases every second. The journal is not part of the replicated state. */
 export class LeaseJournal {
   readonly #changes: { readonly id: LeaseId; readonly index: number }[] = [];
 
@@ -41,17 +34,14 @@ export class LeaseJournal {
     this.completeAfter = this.#changes.splice(0, this.#changes.length - RETAINED_CHANGES).at(-1)!.index;
   }
 
-  /**
-   * Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their
-   * changes are forgotten.
-   */
+  /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`. Returns `undefined` if the journal no longer reaches back that far. */
   rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
     if (index < this.completeAfter) return undefined;
     const laterChanges = this.#changes.slice(
       this.#changes.findLastIndex((change) => change.index <= index) + 1,
     );
     const keys = [...new Set(laterChanges.map(({ id }) => id))].map(recordKey);
-    // A copy, because a store may reuse the memory of its response.
+    // The values are copied, because the store may reuse the buffer that it returns.
     const values = keys.map((key) => Uint8Array.from(view.get("lease", key) ?? EMPTY_BYTES));
     return { column: CHANGED_LEASES, keys, values };
   }

@@ -16,8 +16,9 @@ const ID_BYTES = 8;
 const KEY_OFFSET = 1 + ID_BYTES;
 const RECORD_BYTES = 24;
 
-/** Bytes of a lease in the store with its row key, and of an attached key without the user key. */
+/** The stored size of a lease, including its row key. */
 export const LEASE_BYTES = KEY_OFFSET + RECORD_BYTES;
+/** The stored size of the row that attaches a key to a lease, without the user key. */
 export const ATTACHMENT_BYTES = KEY_OFFSET;
 
 /** The range of all lease records. */
@@ -51,11 +52,7 @@ export function decodeRecord(id: LeaseId, row: Uint8Array): LeaseRecord {
   };
 }
 
-/**
- * Decodes a row of `lease` as a lease record. Returns `undefined` if the row is an attached key.
- *
- * @returns `undefined` if the row is an attached key.
- */
+/** Decodes a row of `lease` as a lease record. Returns `undefined` if the row is an attached key. */
 export function tryDecodeLeaseRow(key: Uint8Array, row: Uint8Array): LeaseRecord | undefined {
   return isRecordKey(key) ? decodeRecord(idOfRecordKey(key), row) : undefined;
 }
@@ -72,7 +69,7 @@ export function attachmentKey(id: LeaseId, userKey: Uint8Array): Uint8Array {
   return new AttachmentKeys(id).encode(binaryString(userKey));
 }
 
-/** Makes the row keys of attachments to one lease. Each is valid until the next one. */
+/** Builds the keys of the rows that attach user keys to one lease. The buffer is reused, so each result is valid only until the next call. */
 export class AttachmentKeys {
   readonly #prefix: Uint8Array;
   readonly #memory = new ScratchMemory();
@@ -81,13 +78,9 @@ export class AttachmentKeys {
     this.#prefix = rowKey(ATTACHMENT_TAG, id, 0);
   }
 
-  /**
-   * Returns the row key for a user key, which is given as a binary string.
-   *
-   * @param name The user key as a binary string.
-   */
-  encode(name: string): Uint8Array {
-    return keyFromBinaryString(name, this.#memory, this.#prefix);
+  /** Returns the row key for a user key, which is given as a binary string. */
+  encode(userKey: string): Uint8Array {
+    return keyFromBinaryString(userKey, this.#memory, this.#prefix);
   }
 }
 

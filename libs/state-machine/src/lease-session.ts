@@ -22,16 +22,16 @@ import type { StateBatch, StateView } from "./columns";
 export class LeaseSession implements LeaseTable, LeaseAttachments {
   readonly #view: StateView;
   /** Leases read or changed so far; `undefined`: there is no such lease. */
-  readonly #records = new Map<LeaseId, LeaseRecord | undefined>();
-  readonly #changed = new Set<LeaseId>();
+  readonly #leaseRecords = new Map<LeaseId, LeaseRecord | undefined>();
+  readonly #changedLeaseIds = new Set<LeaseId>();
   /** The keys that the batch has attached (true) or detached (false), as binary strings, by lease. */
   readonly #attachments = new Map<LeaseId, Map<string, boolean>>();
-  /** Stored keys of ended leases, as binary strings. A new lease with the same id begins without them. */
+  /** The stored keys of the leases that have ended in this batch, as binary strings. A new lease with the same id starts without these keys. */
   readonly #endedAttachments = new Map<LeaseId, string[]>();
   /** The lease whose keys are being deleted. */
-  #ending = NO_LEASE;
+  #endingLeaseId = NO_LEASE;
   readonly #changes: LeaseChange[] = [];
-  #growth = 0;
+  #growthBytes = 0;
 
   constructor(view: StateView) {
     this.#view = view;
@@ -47,14 +47,14 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 
   find(id: LeaseId): LeaseRecord | undefined {
-    if (this.#records.has(id)) return this.#records.get(id);
+    if (this.#leaseRecords.has(id)) return this.#leaseRecords.get(id);
     const row = this.#view.get("lease", recordKey(id));
     const record = row === undefined ? undefined : decodeRecord(id, row);
-    this.#records.set(id, record);
+    this.#leaseRecords.set(id, record);
     return record;
   }
 
-  /** The attached keys in no particular order. They are read page by page. */
+  /** Yields the keys that are attached to a lease, in no particular order. The keys are read page by page. */
   *keysOf(id: LeaseId): Generator<Uint8Array, void, void> {
     const attachmentChanges = this.#attachments.get(id);
     for (const page of this.#storedKeyPages(id))
@@ -75,7 +75,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   *detachAllKeys(id: LeaseId): Generator<readonly string[], void, void> {
     const attachmentChanges = this.#attachments.get(id);
     this.#attachments.delete(id);
-    this.#ending = id;
+    this.#endingLeaseId = id;
     for (const page of this.#storedKeyPages(id)) {
       pushAll(this.#endedAttachments.getOrInsert(id, []), page);
       yield withAttachmentChanges(page, attachmentChanges && takeUpTo(attachmentChanges, page.at(-1)!));
@@ -83,10 +83,10 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     if (attachmentChanges !== undefined) yield withAttachmentChanges([], attachmentChanges);
   }
 
-  /** There must be no lease with this id. */
+  /** Creates a lease. No lease with this id may exist. */
   grant(id: LeaseId, ttlSeconds: number, sequence: number): void {
     this.#set(id, { id, ttlSeconds, sequence, remainingSeconds: 0 });
-    this.#growth += LEASE_BYTES;
+    this.#growthBytes += LEASE_BYTES;
     this.#changes.push({ kind: "granted", id, ttlSeconds, sequence });
   }
 
@@ -96,9 +96,9 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
    * @param expiredAt See {@link LeaseChange}.
    */
   end({ id, sequence }: LeaseRecord, expiredAt?: Revision): void {
-    this.#ending = NO_LEASE;
+    this.#endingLeaseId = NO_LEASE;
     this.#set(id, undefined);
-    this.#growth -= LEASE_BYTES;
+    this.#growthBytes -= LEASE_BYTES;
     this.#changes.push({ kind: "ended", id, sequence, ...(expiredAt !== undefined && { expiredAt }) });
   }
 
@@ -110,18 +110,18 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
 
   onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void {
     const bytes = ATTACHMENT_BYTES + key.length;
-    if (from !== NO_LEASE && from === this.#ending) {
-      this.#growth -= bytes;
+    if (from !== NO_LEASE && from === this.#endingLeaseId) {
+      this.#growthBytes -= bytes;
       return;
     }
-    const name = binaryString(key);
+    const binaryKey = binaryString(key);
     if (from !== NO_LEASE) {
-      this.#attachmentChanges(from).set(name, false);
-      this.#growth -= bytes;
+      this.#attachmentChanges(from).set(binaryKey, false);
+      this.#growthBytes -= bytes;
     }
     if (to !== NO_LEASE) {
-      this.#attachmentChanges(to).set(name, true);
-      this.#growth += bytes;
+      this.#attachmentChanges(to).set(binaryKey, true);
+      this.#growthBytes += bytes;
     }
   }
 
@@ -133,32 +133,32 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   flush(batch: StateBatch): number {
     // Deletes come first, because a new lease with the same id may have some of the keys again.
     for (const [id, keys] of this.#endedAttachments) {
-      const rows = new AttachmentKeys(id);
-      for (const key of keys) batch.del("lease", rows.encode(key));
+      const attachmentKeys = new AttachmentKeys(id);
+      for (const key of keys) batch.del("lease", attachmentKeys.encode(key));
     }
-    for (const id of this.#changed) {
-      const record = this.#records.get(id);
+    for (const id of this.#changedLeaseIds) {
+      const record = this.#leaseRecords.get(id);
       if (record === undefined) batch.del("lease", recordKey(id));
       else batch.put("lease", recordKey(id), encodeRecord(record));
     }
     for (const [id, keys] of this.#attachments) {
-      const rows = new AttachmentKeys(id);
-      for (const [name, attached] of keys) {
-        const row = rows.encode(name);
-        if (attached) batch.put("lease", row, EMPTY_BYTES);
-        else batch.del("lease", row);
+      const attachmentKeys = new AttachmentKeys(id);
+      for (const [binaryKey, attached] of keys) {
+        const rowKey = attachmentKeys.encode(binaryKey);
+        if (attached) batch.put("lease", rowKey, EMPTY_BYTES);
+        else batch.del("lease", rowKey);
       }
     }
-    const growth = this.#growth;
-    this.#growth = 0;
-    for (const flushed of [this.#endedAttachments, this.#changed, this.#attachments])
-      if (flushed.size > 0) flushed.clear();
+    const growth = this.#growthBytes;
+    this.#growthBytes = 0;
+    for (const pendingChanges of [this.#endedAttachments, this.#changedLeaseIds, this.#attachments])
+      if (pendingChanges.size > 0) pendingChanges.clear();
     return growth;
   }
 
   #set(id: LeaseId, record: LeaseRecord | undefined): void {
-    this.#records.set(id, record);
-    this.#changed.add(id);
+    this.#leaseRecords.set(id, record);
+    this.#changedLeaseIds.add(id);
   }
 
   #attachmentChanges(id: LeaseId): Map<string, boolean> {
@@ -166,38 +166,36 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 }
 
-/**
- * Adds the keys that the batch attached to the lease (true) and removes the detached ones (false). Ascending.
- */
+/** Applies the batch's attachment changes to a list of a lease's keys: adds the attached keys (true) and removes the detached keys (false). The result is sorted. */
 function withAttachmentChanges(
   keys: readonly string[],
   attachmentChanges: ReadonlyMap<string, boolean> | undefined,
 ): readonly string[] {
   if (attachmentChanges === undefined) return keys;
-  const names = new Set(keys);
-  for (const [name, attached] of attachmentChanges) {
-    if (attached) names.add(name);
-    else names.delete(name);
+  const keySet = new Set(keys);
+  for (const [binaryKey, attached] of attachmentChanges) {
+    if (attached) keySet.add(binaryKey);
+    else keySet.delete(binaryKey);
   }
   // Binary strings have the order of their bytes.
-  return [...names].sort((a, b) => (a < b ? -1 : 1));
+  return [...keySet].sort((a, b) => (a < b ? -1 : 1));
 }
 
 /** Removes the keys up to `last` from `attachmentChanges`, and returns them. */
 function takeUpTo(attachmentChanges: Map<string, boolean>, last: string): ReadonlyMap<string, boolean> {
-  const taken = new Map([...attachmentChanges].filter(([name]) => name <= last));
-  for (const name of taken.keys()) attachmentChanges.delete(name);
-  return taken;
+  const removedChanges = new Map([...attachmentChanges].filter(([name]) => name <= last));
+  for (const name of removedChanges.keys()) attachmentChanges.delete(name);
+  return removedChanges;
 }
 
-const CHANGE_BYTES = 25;
+const ENCODED_LEASE_CHANGE_BYTES = 25;
 
-/** Lease changes in the form that the effect hash covers. It doesn't depend on batches. */
+/** Encodes lease changes as input for the effect hash. The encoding doesn't depend on how entries are batched. */
 export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array {
   if (changes.length === 0) return EMPTY_BYTES;
-  const bytes = new Uint8Array(changes.length * CHANGE_BYTES);
+  const bytes = new Uint8Array(changes.length * ENCODED_LEASE_CHANGE_BYTES);
   for (const [index, change] of changes.entries()) {
-    const offset = index * CHANGE_BYTES;
+    const offset = index * ENCODED_LEASE_CHANGE_BYTES;
     bytes[offset] = changeCode(change);
     writeLease(bytes, offset + 1, change.id);
     writeUint64(bytes, offset + 9, change.sequence);
@@ -206,7 +204,7 @@ export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array 
   return bytes;
 }
 
-/** Members of different versions compare these codes. Never reuse or change one. */
+/** Returns the code of a lease change in the effect hash. Members of different versions compare these codes, so never reuse or change a code. */
 function changeCode(change: LeaseChange): number {
   switch (change.kind) {
     case "granted":

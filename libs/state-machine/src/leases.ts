@@ -14,13 +14,10 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
-/**
- * The number of keys up to which a lease counts as small, as most do. A small lease isn't worth an arena or a
- * second scan.
- */
+/** A lease with at most this many keys counts as small. Most leases are small, and for them an arena allocator or a second scan isn't worth its cost. */
 const SMALL_LEASE_KEYS_MAX = 100;
 
-/** Keys of a lease that are read with one call. */
+/** The maximum number of a lease's keys that one call reads. */
 const READ_KEYS_MAX = 1000;
 
 /** The keys attached to one lease, ascending. O(keys of the lease). */
@@ -28,22 +25,22 @@ export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
   return keysFromBinaryStrings([...storedLeasePages(view, id)].flat());
 }
 
-/** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
+/** Returns the keys of a lease, or `undefined` if their total size exceeds `bytesMax`. */
 export function leaseKeysIfSmall(view: StateView, id: LeaseId, bytesMax: number): Uint8Array[] | undefined {
-  const names: string[] = [];
+  const binaryKeys: string[] = [];
   let bytes = 0;
   for (const page of storedLeasePages(view, id)) {
-    for (const name of page) bytes += name.length;
+    for (const binaryKey of page) bytes += binaryKey.length;
     if (bytes > bytesMax) return undefined;
-    pushAll(names, page);
+    pushAll(binaryKeys, page);
   }
-  return keysFromBinaryStrings(names);
+  return keysFromBinaryStrings(binaryKeys);
 }
 
 /** The limits of one chunk of a scan, which takes about a millisecond. */
 const CHUNK_LIMITS = { keys: 250, bytes: 128 * 1024 };
 
-/** Yields the keys of a lease in chunks, as they are at the time of this call. Must be closed. */
+/** Yields the keys of a lease in chunks, as they are at the time of this call. The caller must dispose of the result. */
 export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly Uint8Array[]> & Disposable {
   const { from, to } = attachmentRange(id);
   const rows = view.scan("lease", from, to, { keysOnly: true });
@@ -65,20 +62,20 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
   };
 }
 
-export function keysFromBinaryStrings(names: readonly string[]): Uint8Array[] {
-  const memory = names.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : UNPOOLED_ALLOCATOR;
-  return names.map((name) => keyFromBinaryString(name, memory));
+export function keysFromBinaryStrings(binaryKeys: readonly string[]): Uint8Array[] {
+  const memory = binaryKeys.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : UNPOOLED_ALLOCATOR;
+  return binaryKeys.map((name) => keyFromBinaryString(name, memory));
 }
 
 /** Yields the keys of a lease as binary strings, in non-empty pages. No scan stays open between two pages. */
 export function* storedLeasePages(view: StateView, id: LeaseId): Generator<readonly string[], void, void> {
   const { from: prefix, to } = attachmentRange(id);
-  const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
+  const scanOptions = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
   for (let page = firstPage(view, prefix, to); page.names.length > 0;) {
     yield page.names;
     if (page.isLast) return;
     page = readNamed(view, "lease", {
-      ...scan,
+      ...scanOptions,
       from: keyFromBinaryString(`${page.names.at(-1)!}\0`, UNPOOLED_ALLOCATOR, prefix),
     });
   }

@@ -10,7 +10,7 @@ import { encodeMembership, storeMembership } from "./membership/membership-row";
 export class MembershipSession {
   #membership: Membership;
   #hadCommand = false;
-  #changed = false;
+  #changedInBatch = false;
   #changedInEntry = false;
 
   constructor(
@@ -24,7 +24,7 @@ export class MembershipSession {
     return this.#membership;
   }
 
-  /** The membership if the batch had a command about it, even a refused one. */
+  /** The membership to report to the Raft core. Set if the batch had a membership command, even one that was refused. */
   get reported(): Membership | undefined {
     return this.#hadCommand ? this.#membership : undefined;
   }
@@ -35,24 +35,21 @@ export class MembershipSession {
     if (!result.ok) return result;
     if (result.membership !== this.#membership) {
       this.#changedInEntry = true;
-      this.#changed = true;
+      this.#changedInBatch = true;
     }
     this.#membership = result.membership;
     return { ok: true, response: { kind: "membership", response: { membership: result.membership } } };
   }
 
-  /** Records that a client has written for the first time since a recovery. */
+  /** Records the first write of a client since the cluster was recovered. */
   markUsed(): void {
     this.#membership = { ...this.#membership, isUnused: undefined };
     this.#changedInEntry = true;
-    this.#changed = true;
+    this.#changedInBatch = true;
     this.#hadCommand = true;
   }
 
-  /**
-   * Returns the encoded membership for the effect hash if the current entry has changed it. It lacks
-   * `jumpAbove`, the one field in which members may differ.
-   */
+  /** Returns the encoded membership as input for the effect hash, if the current entry has changed the membership. The encoding omits `jumpAbove`, the only field in which members may differ. */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;
@@ -60,6 +57,6 @@ export class MembershipSession {
   }
 
   flush(batch: StateBatch): void {
-    if (this.#changed) storeMembership(batch, this.#membership);
+    if (this.#changedInBatch) storeMembership(batch, this.#membership);
   }
 }

@@ -27,16 +27,10 @@ import type { StateBatch, StateView } from "./columns";
  *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
-/**
- * The format that this build writes, and the newest that it reads. Existing rows of an older format are not
- * converted.
- */
+/** The storage format version that this build writes, and the newest version that it reads. Existing rows of an older format are not converted. */
 export const STATE_FORMAT = 4;
 
-/**
- * The value of the row "format" while an entry is written in steps. It makes builds that can't undo the steps
- * refuse the store.
- */
+/** The format version that is stored while a large entry is written in several batches (steps). Older builds, which can't undo these steps, don't know this version and so refuse the store. */
 export const UNFINISHED_FORMAT = 1001;
 
 const FORMAT_KEY = utf8("format");
@@ -46,7 +40,7 @@ const SIZE_KEY = utf8("size");
 const SIZE_BYTES = 8;
 const APPLIED_BYTES = 36;
 const COMPACTION_HEADER_BYTES = 20;
-/** Scratch memory for the rows that every batch writes. A batch copies them at once. */
+/** A reusable buffer for the rows that every batch writes. Reuse is safe, because a batch copies each row at once. */
 const ROW_SCRATCH = new ScratchMemory();
 
 /** The position of an empty store. */
@@ -90,8 +84,8 @@ export function loadPosition(view: Pick<StateView, "get">): AppliedPosition {
 }
 
 /** The part of the row "applied" that holds the compact revision. */
-export function compactRevisionBytes(applied: Uint8Array): Uint8Array {
-  return applied.subarray(24, 32);
+export function compactRevisionBytes(appliedRow: Uint8Array): Uint8Array {
+  return appliedRow.subarray(24, 32);
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {

@@ -1,11 +1,8 @@
 import { isSingleKey, type RequestOp, type TxnRequest } from "@quorate/mvcc";
 import type { Command, CommittedEntry } from "./types";
 
-/**
- * How many keys are prefetched together, unless one entry has more. A batch that ends early has loaded at
- * most this many in vain.
- */
-const KEYS_MAX = 1000;
+/** The maximum number of keys that are prefetched together, unless a single entry has more. If an apply batch ends early, at most this many keys were loaded needlessly. */
+const PREFETCH_KEYS_MAX = 1000;
 
 /**
  * The keys that the next entries will look up one by one, so that they can be loaded together. These are the
@@ -20,11 +17,11 @@ export function collectPointKeys(
   from: number,
 ): { readonly keys: readonly Uint8Array[]; readonly to: number } {
   const keys: Uint8Array[] = [];
-  const end = Math.min(entries.length, from + KEYS_MAX);
+  const end = Math.min(entries.length, from + PREFETCH_KEYS_MAX);
   for (let index = from; index < end; index += 1) {
-    const { length } = keys;
-    for (const command of entries[index]!.commands) if (isOperation(command)) addOperation(keys, command);
-    if (keys.length > KEYS_MAX && index > from) return { keys: keys.slice(0, length), to: index };
+    const { length: keyCountBeforeEntry } = keys;
+    for (const command of entries[index]!.commands) if (isOperation(command)) collectOperationKeys(keys, command);
+    if (keys.length > PREFETCH_KEYS_MAX && index > from) return { keys: keys.slice(0, keyCountBeforeEntry), to: index };
   }
   return { keys, to: end };
 }
@@ -33,14 +30,14 @@ function isOperation(command: Command): command is Extract<Command, RequestOp> {
   return command.kind === "put" || command.kind === "delete-range" || command.kind === "txn";
 }
 
-function addOperation(keys: Uint8Array[], op: RequestOp): void {
-  if (op.kind === "txn") addTxn(keys, op.request);
+function collectOperationKeys(keys: Uint8Array[], op: RequestOp): void {
+  if (op.kind === "txn") collectTxnKeys(keys, op.request);
   else if (op.kind === "put") keys.push(op.request.key);
   else if (op.kind === "delete-range" && isSingleKey(op.request)) keys.push(op.request.key);
 }
 
-function addTxn(keys: Uint8Array[], txn: TxnRequest): void {
+function collectTxnKeys(keys: Uint8Array[], txn: TxnRequest): void {
   for (const compare of txn.compare) if (isSingleKey(compare)) keys.push(compare.key);
-  for (const op of txn.success) addOperation(keys, op);
-  for (const op of txn.failure) addOperation(keys, op);
+  for (const op of txn.success) collectOperationKeys(keys, op);
+  for (const op of txn.failure) collectOperationKeys(keys, op);
 }

@@ -39,41 +39,38 @@ export interface CommandStore extends LeaseStore {
   /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
-  /**
-   * The response budget. It is set if a client waits for the response. Whether a command fails must not
-   * depend on it.
-   */
+  /** The memory budget for reading the key-values of responses. Set only if a client waits for the response. Members differ in this, so whether a command fails must not depend on the budget. */
   responseBudget: ResponseBudget | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
 /** The cost of one row, in bytes: processing a row takes about as long as processing this many bytes. */
-const ROW_COST = 256;
-/** Costs up to this one are not reported, because gateways estimate them well enough from the request. */
+const ROW_COST_BYTES = 256;
+/** A command whose cost is at most this many bytes doesn't report its cost, because gateways estimate such costs well enough from the request. */
 const UNREPORTED_COST_MAX = 16 * 1024;
 
 /** Runs a command, and measures its cost if a client waits for the response. */
 export function runCommand(store: CommandStore, command: Command): CommandOutcome {
   const { session, responseBudget } = store;
-  if (responseBudget === undefined) return run(store, command);
-  const before = costSoFar(session, responseBudget);
+  if (responseBudget === undefined) return checkAndRunCommand(store, command);
+  const costBefore = costSoFar(session, responseBudget);
   session.rewrittenValues = undefined;
-  const outcome = run(store, command);
-  const bytes = costSoFar(session, responseBudget) - before;
+  const outcome = checkAndRunCommand(store, command);
+  const costBytes = costSoFar(session, responseBudget) - costBefore;
   const { rewrittenValues: keptValues } = store.session;
-  if (bytes > UNREPORTED_COST_MAX || keptValues !== undefined)
-    (store.costs ??= new Map()).set(outcome, { bytes, keptValues: keptValues ?? [] });
+  if (costBytes > UNREPORTED_COST_MAX || keptValues !== undefined)
+    (store.costs ??= new Map()).set(outcome, { bytes: costBytes, keptValues: keptValues ?? [] });
   return outcome;
 }
 
 function costSoFar({ cost }: WriteSession, responseBudget: ResponseBudget): number {
-  return ROW_COST * cost.rows + cost.bytes + responseBudget.requestedBytes;
+  return ROW_COST_BYTES * cost.rows + cost.bytes + responseBudget.requestedBytes;
 }
 
-function run(store: CommandStore, command: Command): CommandOutcome {
-  // These commands take no revision.
+function checkAndRunCommand(store: CommandStore, command: Command): CommandOutcome {
+  // These three commands don't create a revision.
   if (command.kind === "membership") return runMembership(store, command.request);
-  if (command.kind === "voided") return failed({ code: "voided", index: command.request.index });
+  if (command.kind === "voided") return failedOutcome({ code: "voided", index: command.request.index });
   if (command.kind === "apply-report")
     return { ok: true, response: { kind: "apply-report", response: { revision: store.session.revision } } };
   const { membership } = store.membership;
@@ -82,7 +79,7 @@ function run(store: CommandStore, command: Command): CommandOutcome {
     store.alarms.checkCommand(command, membership) ??
     (store.auth.state.isEnabled ? authorizeCommand(toCallerAccess(store, command), command) : undefined) ??
     checkRevisionExhausted(command, state);
-  if (refusal !== undefined) return failed(refusal);
+  if (refusal !== undefined) return failedOutcome(refusal);
   store.session.begin();
   const outcome = runInSession(store, command);
   store.session.end();
@@ -121,7 +118,7 @@ function runInSession(store: CommandStore, command: SessionCommand): CommandOutc
     }
     case "auth": {
       const error = store.auth.change(command.request);
-      if (error !== undefined) return failed(error);
+      if (error !== undefined) return failedOutcome(error);
       if (command.request.action === "user-delete") store.quotas.userDeleted(command.request.name);
       return { ok: true, response: { kind: "auth", response: { revision: session.revision } } };
     }
@@ -133,10 +130,10 @@ function runInSession(store: CommandStore, command: SessionCommand): CommandOutc
 }
 
 function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand): CommandOutcome {
-  const quota = quotas.change(command, session, auth.state);
-  if (quota !== undefined && "code" in quota) return failed(quota);
+  const quotaOrError = quotas.change(command, session, auth.state);
+  if (quotaOrError !== undefined && "code" in quotaOrError) return failedOutcome(quotaOrError);
   session.sizeListener = quotas;
-  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
+  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota: quotaOrError } } };
 }
 
 function runPut(
@@ -146,7 +143,7 @@ function runPut(
   const error =
     checkPut(session.view, request, leases) ??
     (session.sizeListener && checkPutQuota(quotas.prefixes, session, request));
-  if (error !== undefined) return failed(error);
+  if (error !== undefined) return failedOutcome(error);
   const response =
     responseBudget !== undefined && request.prevKv
       ? new OperationRunner(session, responseBudget).put(request)
@@ -157,7 +154,7 @@ function runPut(
 function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
   const { session, responseBudget } = store;
   if (request.prevKv && isDeletionTooLarge(responseSizeLimits(store), request))
-    return failed({ code: "answer-too-large" });
+    return failedOutcome({ code: "answer-too-large" });
   const response =
     responseBudget === undefined
       ? session.deleteRange(withoutPrevKv(request))
@@ -183,8 +180,8 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   const error =
     checkTxn(session.view, txn, path, session, leases) ??
     (session.sizeListener && checkTxnQuota(quotas.prefixes, session, txn, path));
-  if (error !== undefined) return failed(error);
-  if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failed({ code: "answer-too-large" });
+  if (error !== undefined) return failedOutcome(error);
+  if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failedOutcome({ code: "answer-too-large" });
   session.beginTxn(txn, path);
   return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.responseBudget) } };
 }
@@ -202,7 +199,7 @@ function runMembership(
   if (outcome.ok && change.kind === "jump" && hadPendingJump) jumpTo(change.revision);
   if (outcome.ok && change.kind === "recover") {
     jumpTo(change.revision);
-    // An alarm about a lost member would stop writes for ever. Alarms whose cause persists are raised again.
+    // Clear all alarms, because an alarm about a lost member would stop writes for ever. Alarms whose cause persists are raised again.
     for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });
   }
   return outcome;
@@ -210,11 +207,11 @@ function runMembership(
 
 function runCompact(session: WriteSession, revision: Revision): CommandOutcome {
   const error = checkCompact(revision, session);
-  if (error !== undefined) return failed(error);
+  if (error !== undefined) return failedOutcome(error);
   session.compact(revision);
   return { ok: true, response: { kind: "compact", response: { revision: session.revision } } };
 }
 
-function failed(error: StateError): CommandOutcome {
+function failedOutcome(error: StateError): CommandOutcome {
   return { ok: false, error };
 }

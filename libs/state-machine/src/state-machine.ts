@@ -94,18 +94,13 @@ export interface StateMachineOptions {
   readonly clusterVersionMax?: number;
   /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
   readonly layout?: ValueLayout | undefined;
-  /**
-   * How many keys one "count" command counts for a quota. Tests lower it, because their prefixes are small.
-   * It must be equal on all members.
-   */
+  /** How many keys one "count" command adds to the usage of a prefix quota. The number must be equal on all members. Tests lower it, because their prefixes are small. */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly bulkDeleteAfterKeys?: number;
 }
 
-/**
- * A read-only transaction may read so many bytes at once, even if the reads before it have spent the budget.
- */
+/** The minimum read budget of a read-only transaction, in bytes. The transaction gets this much even if earlier reads have spent the shared budget. */
 const TXN_BYTES_MIN = 8 * 1024;
 
 const NOTHING_APPLIED = {
@@ -123,10 +118,7 @@ const NOTHING_APPLIED = {
 export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
-  /**
-   * Is called for keys that are counted or created: see `CountedViewOptions`. It must not influence the
-   * state.
-   */
+  /** Called for keys that are counted or created: see `CountedViewOptions`. The callback must not influence the state. */
   readonly onKey?: (key: Uint8Array) => void;
 }
 
@@ -142,7 +134,7 @@ export class StateMachine {
   readonly #recorder: EventRecorder;
   readonly #cache: KeyValueCache;
   readonly #cachedView: CachedView;
-  /** Commands and the reads of clients use this view. */
+  /** The view of the store that commands and client reads use. It also keeps count of the keys. */
   readonly #countedView: CountedView;
   readonly #alarms: Alarms;
   readonly #auth: AuthStore;
@@ -156,7 +148,7 @@ export class StateMachine {
   readonly #clusterVersionMax: number;
   readonly #layout: ValueLayout;
   readonly #bulkDeleteAfterKeys: number;
-  /** The format that the store is marked with; `undefined`: none yet. */
+  /** The storage format version that is recorded in the store, or `undefined` if none is recorded yet. */
   #format: number | undefined;
   readonly #readableBytes = (): number => this.#storedBytes + this.#recorder.length;
 
@@ -190,45 +182,37 @@ export class StateMachine {
     return this.#membership;
   }
 
-  /** The position after the last filled batch. */
+  /** The applied position (index, term and revisions) after the last `apply`. */
   get position(): AppliedPosition {
     return this.#position;
   }
 
-  /**
-   * True if this was opened while another thread writes an entry in steps. It can then only read slices, as
-   * of before that entry.
-   */
+  /** True if this state machine was opened while another thread was writing a large entry in several batches. The state machine can then only serve "slice" reads, which see the state before that entry. */
   get isUnfinished(): boolean {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /**
-   * The key-value cache. The owner sets its limit, and calls `reclaim` when no slice is in use. `apply` calls
-   * it too.
-   */
+  /** The key-value cache. The owner of the state machine sets the cache's limit, and calls `reclaim` when no result of a "slice" read is in use. `apply` calls `reclaim` too. */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
 
-  /** The store with its cache and its counts. No scan may stay open while entries are applied. */
+  /** The current view of the store, including the cache and the key counts, and its revision. No scan may stay open while entries are applied. */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#countedView, revision: this.#position.revision };
   }
 
-  /**
-   * True if this member has deleted no row that a read at `revision` needs, whatever the compact revision is.
-   */
+  /** True if physical compaction on this member has not yet deleted any row that a read at `revision` needs. That can hold even below the compact revision. */
   hasRowsAt(revision: Revision): boolean {
     return this.#compaction.target <= revision;
   }
 
-  /** The users and roles after the last filled batch. */
+  /** The users and roles after the last `apply`. */
   get auth(): AuthState {
     return this.#auth.state;
   }
 
-  /** The store's size, alarms and auth status after the last filled batch. */
+  /** The store's size, alarms and auth status after the last `apply`. */
   get condition(): StoreCondition {
     const { state } = this.#auth;
     const { isCounting, reliefRevision } = this.#quotas;
@@ -244,10 +228,7 @@ export class StateMachine {
     return condition;
   }
 
-  /**
-   * The quotas. They are loaded at the first use, because a state machine that only serves one range has no
-   * use for thousands of them.
-   */
+  /** The quotas, loaded at first use. A state machine that is opened only to serve one range request thus avoids loading thousands of quotas. */
   get #quotas(): Quotas {
     return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
   }
@@ -265,15 +246,14 @@ export class StateMachine {
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
     const { awaitedIndexes, responseBytesMax = Infinity, steps } = options;
     invariant(!this.isUnfinished, "the steps of an unfinished entry are undone before it is applied again");
-    const firstNew = entries.findIndex((entry) => entry.index > this.#position.index);
-    if (firstNew === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
+    const firstNewOffset = entries.findIndex((entry) => entry.index > this.#position.index);
+    if (firstNewOffset === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
     this.#cache.reclaim();
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
-    // The events of the running entry are those that steps have written, and those in the recorder from
-    // `eventsFrom` on. An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
+    // A large entry is written in several batches (steps). The events of the current entry are those that earlier steps have written (`writtenEvents`), and those in the recorder from `eventsFrom` on. An entry with steps is the last entry of its apply batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
     let eventsFrom = 0;
     const writeStep = (): void => {
@@ -294,7 +274,7 @@ export class StateMachine {
     const quotas = this.#quotas;
     if (quotas.prefixes.size > 0) session.sizeListener = quotas;
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
-    const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, firstNew).map(() => []);
+    const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, firstNewOffset).map(() => []);
     const effectHashes: number[] = [];
     const store: CommandStore = {
       session,
@@ -304,13 +284,13 @@ export class StateMachine {
       auth: this.#auth,
       quotas,
       storedBytes: this.#readableBytes,
-      entry: entries[firstNew]!,
+      entry: entries[firstNewOffset]!,
       responseBudget,
       costs: undefined,
     };
     let position = this.#position;
-    let prefetchedTo = firstNew;
-    for (let entryOffset = firstNew; entryOffset < entries.length; entryOffset += 1) {
+    let prefetchedTo = firstNewOffset;
+    for (let entryOffset = firstNewOffset; entryOffset < entries.length; entryOffset += 1) {
       const entry = entries[entryOffset]!;
       if (entryOffset === prefetchedTo) {
         const { keys, to } = collectPointKeys(entries, entryOffset);
@@ -322,8 +302,8 @@ export class StateMachine {
         index: entry.index,
       });
       eventsFrom = this.#recorder.length;
-      const leasesFrom = leases.changes.length;
-      const alarmsFrom = this.#alarms.changeCount;
+      const firstLeaseChangeIndex = leases.changes.length;
+      const firstAlarmChangeIndex = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
       store.entry = entry;
       store.responseBudget = awaitedIndexes?.has(entry.index) === false ? undefined : responseBudget;
@@ -338,8 +318,8 @@ export class StateMachine {
         outcomes: entryOutcomes,
         writtenEvents,
         events: this.#recorder.encoded(eventsFrom),
-        leases: encodeLeaseChanges(leases.changes.slice(leasesFrom)),
-        alarms: this.#alarms.encodedChanges(alarmsFrom),
+        leases: encodeLeaseChanges(leases.changes.slice(firstLeaseChangeIndex)),
+        alarms: this.#alarms.encodedChanges(firstAlarmChangeIndex),
         membership: membership.takeEffects(),
         auth: this.#auth.encodedSince(authBefore),
       });
@@ -360,9 +340,9 @@ export class StateMachine {
     this.#membership = membership.membership;
     this.#markFormat(batch);
     if (session.hasSteps) storeFormat(batch, STATE_FORMAT);
-    const { reported } = membership;
+    const { reported: reportedMembership } = membership;
     return new AppliedBatch(
-      { outcomes, costs: store.costs, leases: leases.changes, effectHashes, membership: reported },
+      { outcomes, costs: store.costs, leases: leases.changes, effectHashes, membership: reportedMembership },
       session,
     );
   }
@@ -381,12 +361,11 @@ export class StateMachine {
   }
 
   /**
-   * Serves a read from the store at the current position. The caller may keep the result, except that of a
-   * slice: its key-values lie in the cache, and are valid only until the next `apply` or `cache.reclaim`.
+   * Serves a read from the store at the current position. The caller may keep the result, except for a "slice" read (a part of a large range). The key-values of a slice point into the cache, and are valid only until the next `apply` or `cache.reclaim`.
    *
-   * @param budget The read budget for slices and transactions, which reduce it. Default: unlimited.
+   * @param budget The read budget. Slices and transactions subtract what they read from it. Default: unlimited.
    */
-  read(command: ReadCommand, budget: RangeBudget = unlimited()): ReadOutcome {
+  read(command: ReadCommand, budget: RangeBudget = unlimitedBudget()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
       const keysOfLease = (id: LeaseId): Iterable<Uint8Array> => new LeaseSession(this.#view).keysOf(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
@@ -396,16 +375,15 @@ export class StateMachine {
     }
     switch (command.kind) {
       case "slice":
-        return this.#slice(command.request, budget);
+        return this.#readSlice(command.request, budget);
       case "range":
       case "page":
       case "unread":
-        return this.#range(command.request, command.kind);
+        return this.#readRange(command.request, command.kind);
       case "txn":
         return this.#readTxn(command.request, budget);
       case "leases": {
-        // Leases are listed in the order of their grants. etcd lists them by expiry, which only a leader
-        // knows here.
+        // Leases are listed in the order of their grants. etcd lists them by expiry time, but in Quorate only the leader knows the expiry times.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
         return { ok: true, kind: "leases", response: { revision: this.#position.revision, ids } };
       }
@@ -454,12 +432,12 @@ export class StateMachine {
     return storedLeaseKeys(this.#view, id);
   }
 
-  /** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
+  /** Returns the keys of a lease, or `undefined` if their total size exceeds `bytesMax`. */
   leaseKeysIfSmall(id: LeaseId, bytesMax: number): readonly Uint8Array[] | undefined {
     return leaseKeysIfSmall(this.#view, id, bytesMax);
   }
 
-  /** Yields the keys of a lease in chunks. Later changes don't affect them. */
+  /** Yields the keys of a lease in chunks, as they are at the time of this call. */
   scanLeaseKeys(id: LeaseId): ReturnType<typeof scanLeaseKeys> {
     return scanLeaseKeys(this.#view, id);
   }
@@ -482,10 +460,7 @@ export class StateMachine {
     };
   }
 
-  /**
-   * Begins a hash over all key-values that are readable at `revision`. Unlike HashKV it doesn't depend on the
-   * compact revision. It covers exactly the rows that a read at `revision` needs.
-   */
+  /** Begins a hash over all key-values that are readable at `revision`. Unlike HashKV, this hash doesn't depend on the compact revision. It covers exactly the rows that a read at `revision` needs. */
   hashState(revision: Revision): KeyValueHashStart {
     const position = this.#position;
     const error = checkHash(revision, position);
@@ -505,12 +480,10 @@ export class StateMachine {
   }
 
   /**
-   * Does one step of the physical compaction. `batch` gets the deletions and the progress, so that the
-   * compaction continues after a restart. Each member does this at its own pace, and reads don't show it.
+   * Does one step of the physical compaction. The deletions and the progress are put into `batch`, so that the compaction continues after a restart. Each member compacts at its own pace, and reads are not affected.
    *
    * @param budget 1 or more; see `compactEvents`.
-   * @param compactRevision An earlier one keeps the history after it, unless an earlier step has begun to
-   *   delete that.
+   * @param compactRevision Pass a revision below the store's compact revision to keep more history, unless an earlier step has begun to delete that history.
    * @returns True if more steps are needed.
    */
   compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {
@@ -543,7 +516,7 @@ export class StateMachine {
     return this.#countedView.liveBytes;
   }
 
-  /** Reads about `readMax` uncounted keys, so that later commands needn't. */
+  /** Counts about `readMax` more keys in advance, so that later commands need not count them. */
   countAhead(readMax: number): void {
     this.#countedView.countAhead(readMax);
   }
@@ -558,14 +531,14 @@ export class StateMachine {
     return prefixSizes(this.#countedView, prefix, from);
   }
 
-  /** Marks the store with the newest format, in the first batch that may hold rows of it. */
+  /** Records the newest storage format version in the store. Called for the first batch that may hold rows in that format. */
   #markFormat(batch: StateBatch): void {
     if (this.#format === STATE_FORMAT) return;
     storeFormat(batch, STATE_FORMAT);
     this.#format = STATE_FORMAT;
   }
 
-  #range(request: RangeRequest, kind: "range" | "page" | "unread"): ReadOutcome {
+  #readRange(request: RangeRequest, kind: "range" | "page" | "unread"): ReadOutcome {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
     const { revision } = this.#position;
@@ -576,13 +549,13 @@ export class StateMachine {
     return { ok: true, kind: "range", response };
   }
 
-  #slice(request: RangeRequest, budget: RangeBudget): ReadOutcome {
+  #readSlice(request: RangeRequest, budget: RangeBudget): ReadOutcome {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
     const currentRevision = this.#position.revision;
-    const read = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
+    const sliceReader = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
     const slice = this.#cachedView.readZeroCopy(() =>
-      read(this.#countedView, request, currentRevision, budget),
+      sliceReader(this.#countedView, request, currentRevision, budget),
     );
     if (slice === undefined) {
       const run = new SortedRange(request, { view: this.#countedView, revisions: () => this.#position });
@@ -604,7 +577,7 @@ export class StateMachine {
     const error = checkTxn(this.#countedView, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
     const responseBudget = new ResponseBudget(bytesMax);
-    const response = runTxn(readOnly(this.#countedView, revision), txn, path, responseBudget);
+    const response = runTxn(readOnlyTxnStore(this.#countedView, revision), txn, path, responseBudget);
     budget.bytes -= responseBudget.requestedBytes;
     return { ok: true, kind: "txn", response };
   }
@@ -621,10 +594,7 @@ export class StateMachine {
   }
 }
 
-/**
- * A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and
- * leaves nothing unread.
- */
+/** Whether the apply batch should end after this entry. A batch ends at its cost limit, or when half of a memory limit is used. With the other half in reserve, the next entry usually need not be split into steps, and its response can be read in full. */
 function isBatchFull(
   session: WriteSession,
   responseBudget: ResponseBudget,
@@ -636,27 +606,24 @@ function isBatchFull(
   return responseBudget.requestedBytes > responseBudget.bytesMax / 2;
 }
 
-/**
- * Reads a slice while an entry is half written in steps. The steps have written rows of later revisions, so
- * even the revision `applied` is read as a past one.
- */
+/** Reads a part of a range while a large entry is only partly written. The store already has rows of later revisions, so even the applied revision is read like a past revision. */
 function sliceBeforeSteps(
   view: ReadView,
   request: RangeRequest,
-  applied: Revision,
+  appliedRevision: Revision,
   budget: RangeBudget,
 ): ReturnType<typeof rangeSlice> {
-  const past = request.revision > 0 ? request : { ...request, revision: applied };
-  const slice = rangeSlice(view, past, (applied + 1) as Revision, budget);
+  const historicalRequest = request.revision > 0 ? request : { ...request, revision: appliedRevision };
+  const slice = rangeSlice(view, historicalRequest, (appliedRevision + 1) as Revision, budget);
   if (slice === undefined || "error" in slice) return slice;
-  return { ...slice, response: { ...slice.response, revision: applied } };
+  return { ...slice, response: { ...slice.response, revision: appliedRevision } };
 }
 
-function unlimited(): RangeBudget {
+function unlimitedBudget(): RangeBudget {
   return { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
 }
 
-function readOnly(view: ReadView, visibleRevision: Revision): TxnStore {
+function readOnlyTxnStore(view: ReadView, visibleRevision: Revision): TxnStore {
   const refuse = (): never => invariant(false, "a read-only transaction changes nothing") as never;
   return { view, visibleRevision, put: refuse, deleteRange: refuse };
 }

@@ -9,7 +9,7 @@ import { HASHED_COLUMNS, type StateView } from "./columns";
 export class StoreHash implements IncrementalHash {
   /** All iterators are opened at once, so that later writes don't show in only some of the columns. */
   readonly #columns: readonly { readonly name: string; readonly rows: RowIterator }[];
-  #column = 0;
+  #columnIndex = 0;
   #hash = 0;
 
   constructor(view: StateView) {
@@ -23,11 +23,11 @@ export class StoreHash implements IncrementalHash {
   step(work: number): number | undefined {
     let workLeft = work;
     while (workLeft > 0) {
-      const column = this.#columns[this.#column];
+      const column = this.#columns[this.#columnIndex];
       if (column === undefined) return this.#hash;
       const row = column.rows.next();
       if (row === undefined) {
-        this.#column += 1;
+        this.#columnIndex += 1;
         this.#beginColumn();
         continue;
       }
@@ -42,7 +42,7 @@ export class StoreHash implements IncrementalHash {
   }
 
   #beginColumn(): void {
-    const column = this.#columns[this.#column];
+    const column = this.#columns[this.#columnIndex];
     if (column !== undefined) this.#hash = crc32c(utf8(column.name), this.#hash);
   }
 }

@@ -3,9 +3,9 @@ import { rowWork } from "@quorate/mvcc";
 import { DATA_COLUMNS, type StateView } from "./columns";
 
 /**
- * Counts the bytes of all keys and values that count towards the quota. Reads the whole store.
+ * Counts the bytes of all keys and values that count towards the storage quota. Reads the whole store.
  *
- * @param stepWork It yields after so many rows of ordinary size.
+ * @param stepWork The generator yields each time it has read this many rows of ordinary size.
  */
 export function* countStoredBytesInSteps(
   view: StateView,

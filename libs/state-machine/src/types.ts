@@ -24,7 +24,7 @@ import type { ApplyReport } from "./apply-reports";
 import type { Membership, MembershipError, MembershipRequest } from "./membership/membership";
 import type { Quota, QuotaCommand, QuotaError, QuotaPage, QuotaQuery } from "./quotas/quota";
 
-/** The commands that the log can hold. Each gets at most one revision. */
+/** A command in the Raft log. Each command creates at most one revision. */
 export type Command = CommandOfKind & {
   /** Set for the requests of clients while authentication is on. */
   readonly caller?: Caller;
@@ -42,12 +42,12 @@ export type CommandOfKind =
   | { readonly kind: "lease-revoke"; readonly request: LeaseRevokeRequest }
   | { readonly kind: "lease-expire"; readonly request: LeaseExpireRequest }
   | { readonly kind: "lease-checkpoint"; readonly request: LeaseCheckpointRequest }
-  /** Only in configuration entries, and the only command there. */
+  /** A membership change. It occurs only in a configuration entry, as that entry's only command. */
   | { readonly kind: "membership"; readonly request: MembershipRequest }
   | { readonly kind: "alarm"; readonly request: AlarmRequest }
   | { readonly kind: "auth"; readonly request: AuthCommand }
   | { readonly kind: "quota"; readonly request: QuotaCommand }
-  /** Doesn't change the state. It is for members that are stuck at an earlier entry. */
+  /** A member's report that it can't apply an earlier entry. The report changes no state. It is read by members that are stuck at that entry. */
   | { readonly kind: "apply-report"; readonly request: ApplyReport }
   /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
@@ -73,7 +73,7 @@ export interface AlarmRequest {
 }
 
 export interface LeaseGrantRequest {
-  /** Never 0 in the log: the proposer chooses one. */
+  /** The lease id. It is never 0 in the log: if the client sends 0, the proposer chooses an id. */
   readonly id: LeaseId;
   /** The final TTL. The proposer has already raised it to the minimum. */
   readonly ttlSeconds: number;
@@ -83,22 +83,16 @@ export interface LeaseRevokeRequest {
   readonly id: LeaseId;
 }
 
-/**
- * A leader has found that a lease has expired. The request has no effect if it is logged in another term, or
- * if the id belongs to a new lease.
- */
+/** A leader's request to end a lease that has expired. The request has no effect if it is logged in another term, or if the id now belongs to a newer lease. */
 export interface LeaseExpireRequest {
   readonly id: LeaseId;
   /** Index of the entry that granted the expired lease. */
   readonly sequence: number;
-  /** The term of the leader that found it. Only its clock counts. */
+  /** The term of the leader that detected the expiry. Only the current leader's clock may expire a lease. */
   readonly term: number;
 }
 
-/**
- * The remaining TTLs of some leases by the leader's clock. Like an expiry, it has no effect in an entry of
- * another term.
- */
+/** Records the remaining TTLs of some leases, by the leader's clock. Like an expiry request, a checkpoint has no effect if it is logged in another term. */
 export interface LeaseCheckpointRequest {
   readonly term: number;
   readonly checkpoints: readonly LeaseCheckpoint[];
@@ -192,10 +186,7 @@ export interface ResponseTooLargeError {
   readonly code: "answer-too-large";
 }
 
-/**
- * Alarm "no-space" refuses commands that may add data. Alarm "corrupt" refuses all changes, unless a majority
- * of healthy members is left besides those that it names.
- */
+/** The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The alarm "corrupt" blocks all changes, unless the members that no alarm names are still a majority. */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
@@ -203,27 +194,21 @@ export type CommandOutcome =
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
-  /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
+  /** The cost limits of the batch. The batch ends after the entry that reaches one of the limits. Default: the batch takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
   /**
    * The indexes of the entries for whose responses a client waits. The outcomes of other entries have no
    * key-values. Default: all entries.
    */
   readonly awaitedIndexes?: ReadonlySet<number>;
-  /**
-   * The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no
-   * limit.
-   */
+  /** The maximum bytes of key-values that the batch reads for its responses. Key-values beyond this limit are left unread. Default: no limit. */
   readonly responseBytesMax?: number | undefined;
   /**
    * The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's
    * response budget.
    */
   readonly unsentResponseBytes?: number | undefined;
-  /**
-   * Lets the changes of a large entry be written in steps. Members may differ, because steps change no
-   * effect.
-   */
+  /** If set, the changes of a large entry are written in several RocksDB batches (steps). Members may use different settings, because steps don't change the result. */
   readonly steps?: ApplySteps | undefined;
 }
 
@@ -248,15 +233,13 @@ export interface CommandCost {
 }
 
 export interface ApplyResult {
-  /** One list per entry that the batch has taken, one outcome per command, in order. */
+  /** The outcomes in order: one list for each entry of the batch, with one outcome for each command. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
-  /** The costs of awaited commands that were expensive, or that have rewritten values with `ignore_value`. */
+  /** The costs of commands that a client waits for. Lists only commands that were expensive, or that rewrote a value by `ignore_value`. */
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
   /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
   readonly hasSteps: boolean;
-  /**
-   * All changes of the batch, ordered by (main, sub). Those of a bulk deletion are decoded at each access.
-   */
+  /** All key changes of the batch, ordered by (main, sub) revision. The events of a bulk deletion are decoded anew at each access. */
   readonly events: readonly Event[];
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
@@ -265,9 +248,9 @@ export interface ApplyResult {
   readonly changedPrefixes: readonly string[];
   /** All lease changes, in order. The events show the attached keys. */
   readonly leases: readonly LeaseChange[];
-  /** The effect hash after each newly applied entry. The last one belongs to the new position. */
+  /** The effect hash (the running hash of all applied changes) after each newly applied entry. The last hash belongs to the new position. */
   readonly effectHashes: readonly number[];
-  /** The new membership, if an entry was about it. */
+  /** The membership after the batch, if the batch had a membership command. */
   readonly membership: Membership | undefined;
 }
 
@@ -276,7 +259,7 @@ export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
   readonly revision: Revision;
-  /** Reads below it fail; -1 before the first compaction. */
+  /** The compact revision: reads below it fail. It is -1 before the first compaction. */
   readonly compactRevision: Revision;
   /** A hash chain over the effects of every entry: equal on all members at the same index. */
   readonly effectHash: number;
@@ -284,10 +267,7 @@ export interface AppliedPosition {
 
 /** The status of the store: its size, alarms, authentication and quota work. */
 export interface StoreCondition {
-  /**
-   * Bytes of all keys and values, which the quota limits. Members differ, because each cuts event rows and
-   * compacts physically in its own way.
-   */
+  /** The bytes of all keys and values, which the storage quota limits. The number differs between members, because each member splits events into rows differently and compacts physically at its own pace. */
   readonly storedBytes: number;
   /** The active alarms by type and member. Equal on every member at the same index. */
   readonly alarms: readonly Alarm[];
@@ -315,11 +295,11 @@ export type ReadCommand = ReadOfKind & {
 
 export type ReadOfKind =
   | { readonly kind: "range"; readonly request: RangeRequest }
-  /** One page of a longer range. It has no count, because each page would count the rest again. */
+  /** One page of a longer range. The response has no count, because every page would have to count the rest of the range again. */
   | { readonly kind: "page"; readonly request: RangeRequest }
-  /** As much of a range as the budget allows. */
+  /** Reads the first part of a range, as much as the read budget allows. */
   | { readonly kind: "slice"; readonly request: RangeRequest }
-  /** Only checks a range. Its key-values are read while the response is sent. */
+  /** Only validates a range request. The key-values are read later, while the response is sent. */
   | { readonly kind: "unread"; readonly request: RangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
   /** All lease ids in the order of their grants. */
@@ -345,19 +325,16 @@ export interface LeasesResponse {
 }
 
 export type ReadOutcome =
-  /** `next`: the start of the rest, if the slice is not the whole range. */
+  /** The response to a range request. If only a part of the range was read, `next` is the key at which the rest starts. */
   | {
       readonly ok: true;
       readonly kind: "range";
       readonly response: RangeResponse;
       readonly next?: Uint8Array;
     }
-  /**
-   * A range that is not in key order and needs several steps. The caller must read it to the end and close
-   * it.
-   */
+  /** A range that is not sorted by key, and must be read in several steps. The caller must step `run` to its end and then close it. */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
-  /** The same for a transaction whose ranges exceed the budget. */
+  /** A read-only transaction whose ranges exceed the read budget. The caller must step `run` to its end and then close it. */
   | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }
   | { readonly ok: true; readonly kind: "txn"; readonly response: TxnResponse }
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }

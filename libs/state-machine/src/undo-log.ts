@@ -27,19 +27,17 @@ import { loadFormat, storeFormat, UNFINISHED_FORMAT } from "./meta-rows";
 
 const UNDO_PREFIX = utf8("undo");
 const UNDO_PREFIX_END = utf8("undp");
-/** Undo rows name a column by its position here. */
-const COLUMNS: readonly StateColumn[] = ["meta", "lease", "latest", "history", "event"];
+/** An undo row stores a column as its index in this list. */
+const COLUMNS_BY_CODE: readonly StateColumn[] = ["meta", "lease", "latest", "history", "event"];
 /** Applying entries only adds rows to these columns, so there are no former values to look up. */
 const APPEND_ONLY_COLUMNS: ReadonlySet<StateColumn> = new Set(["history", "event"]);
-const LOOKUPS_MAX = 1000;
+const KEYS_PER_LOOKUP_MAX = 1000;
 
-/**
- * A write batch that records which rows it changes, so that it can be written as a step that can be undone.
- */
+/** A write batch that records which rows it changes, so that these changes can be undone after a crash. */
 export class UndoLog implements StateBatch {
-  /** The keys since the last step, each with its length. */
-  readonly #keys = new Map<StateColumn, ByteWriter>();
-  #steps = 0;
+  /** The keys that were changed since the last step, by column. Each key is prefixed with its length. */
+  readonly #changedKeys = new Map<StateColumn, ByteWriter>();
+  #stepCount = 0;
 
   constructor(
     private readonly view: StateView,
@@ -61,49 +59,46 @@ export class UndoLog implements StateBatch {
    * unfinished.
    */
   endStep(): void {
-    if (this.#steps === 0) storeFormat(this, UNFINISHED_FORMAT);
-    const row = new ByteWriter();
-    for (const [column, changedKeys] of this.#keys) {
+    if (this.#stepCount === 0) storeFormat(this, UNFINISHED_FORMAT);
+    const undoRow = new ByteWriter();
+    for (const [column, changedKeys] of this.#changedKeys) {
       const reader = new ByteReader(changedKeys.view(0, changedKeys.length));
       while (!reader.atEnd) {
         const keys: Uint8Array[] = [];
-        while (!reader.atEnd && keys.length < LOOKUPS_MAX) keys.push(reader.raw(reader.varint()));
-        this.#addFormerRows(row, column, keys);
+        while (!reader.atEnd && keys.length < KEYS_PER_LOOKUP_MAX) keys.push(reader.raw(reader.varint()));
+        this.#addFormerRows(undoRow, column, keys);
       }
     }
-    this.batch.put("meta", undoKey(this.#steps), row.view(0, row.length));
-    this.#keys.clear();
-    this.#steps += 1;
+    this.batch.put("meta", undoKey(this.#stepCount), undoRow.view(0, undoRow.length));
+    this.#changedKeys.clear();
+    this.#stepCount += 1;
   }
 
-  /**
-   * Deletes the undo rows with the last batch. The caller must store the format in that batch, if there were
-   * steps.
-   */
+  /** Adds the deletion of all undo rows to the entry's last batch. If there were steps, the caller must also restore the store's format version in that batch. */
   finish(): void {
-    for (let step = 0; step < this.#steps; step += 1) this.batch.del("meta", undoKey(step));
+    for (let step = 0; step < this.#stepCount; step += 1) this.batch.del("meta", undoKey(step));
   }
 
   #recordKey(column: StateColumn, key: Uint8Array): void {
-    const keys = this.#keys.getOrInsertComputed(column, () => new ByteWriter());
+    const keys = this.#changedKeys.getOrInsertComputed(column, () => new ByteWriter());
     keys.varint(key.length);
     keys.raw(key);
   }
 
-  #addFormerRows(row: ByteWriter, column: StateColumn, keys: readonly Uint8Array[]): void {
+  #addFormerRows(undoRow: ByteWriter, column: StateColumn, keys: readonly Uint8Array[]): void {
     const values = APPEND_ONLY_COLUMNS.has(column) ? [] : this.view.getMany(column, keys);
     for (const [index, key] of keys.entries()) {
       const value = values[index];
-      row.byte(COLUMNS.indexOf(column));
-      row.varint(key.length);
-      row.raw(key);
-      row.varint(value === undefined ? 0 : value.length + 1);
-      row.raw(value ?? EMPTY_BYTES);
+      undoRow.byte(COLUMNS_BY_CODE.indexOf(column));
+      undoRow.varint(key.length);
+      undoRow.raw(key);
+      undoRow.varint(value === undefined ? 0 : value.length + 1);
+      undoRow.raw(value ?? EMPTY_BYTES);
     }
   }
 }
 
-/** True if the store has steps of an entry that is only partly applied. */
+/** True if a large entry is only partly written to the store, so that its steps must be undone. */
 export function isUnfinished(view: StateView): boolean {
   return loadFormat(view, Infinity) === UNFINISHED_FORMAT;
 }
@@ -117,11 +112,11 @@ export function undoLastStep(view: StateView, batch: StateBatch): void {
   const row = rows.next();
   invariant(row !== undefined, "an unfinished store has an undo row");
   for (const reader = new ByteReader(row.value); !reader.atEnd;) {
-    const column = COLUMNS[reader.byte()]!;
+    const column = COLUMNS_BY_CODE[reader.byte()]!;
     const key = reader.raw(reader.varint());
-    const length = reader.varint();
-    if (length === 0) batch.del(column, key);
-    else batch.put(column, key, reader.raw(length - 1));
+    const valueLengthPlusOne = reader.varint();
+    if (valueLengthPlusOne === 0) batch.del(column, key);
+    else batch.put(column, key, reader.raw(valueLengthPlusOne - 1));
   }
   batch.del("meta", row.key);
 }

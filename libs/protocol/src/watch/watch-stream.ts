@@ -24,25 +24,21 @@ import { encodeRevisionTraces, revisionTracesFromWire, type RevisionTraces } fro
 
 const wire = quorate.api.v1;
 
-/** Asks a fan-out to serve a stream. */
+/** The request by which a subscriber asks a watch fan-out to serve a new watch stream. */
 export interface WatchOpen {
   readonly stream: StreamId;
-  /** The subject for deliveries. */
+  /** The NATS subject to which the fan-out publishes the stream's deliveries. */
   readonly deliver: string;
+  /** The flow-control window: the maximum number of bytes that may be unacknowledged. */
   readonly windowBytes: number;
   readonly commands: readonly WatchCommand[];
-  /**
-   * True if the subscriber accepts a large revision in parts. Client libraries of the first release don't.
-   */
+  /** True if the subscriber accepts the events of a large revision split over several deliveries. Client libraries of the first release don't accept that. */
   readonly parts: boolean;
-  /**
-   * The flow of the fan-out's fair queue that the stream belongs to: the client, and its connection. Set by a
-   * gateway.
-   */
+  /** The client and the connection that the watch stream belongs to. The fan-out's fair queue uses them to share its capacity between clients. Set by a gateway. */
   readonly share?: readonly [client: string, connection: string] | undefined;
 }
 
-/** A message of a subscriber to the fan-out that serves its stream. */
+/** A control message (acknowledgement, commands or close) from a subscriber to the fan-out that serves its watch stream. */
 export interface WatchControl {
   readonly stream: StreamId;
   readonly ack: number;
@@ -51,16 +47,14 @@ export interface WatchControl {
   readonly close: boolean;
 }
 
-/** The store and term that events come from, for response headers. */
+/** The cluster, member and Raft term that watch events come from. Response headers are filled from these. */
 export interface WatchOrigin extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly term: number;
-  /** The nonce of the cluster's lineage. It distinguishes clusters with the same id. */
+  /** A nonce that is part of the cluster's identity (its lineage). It distinguishes clusters that have the same cluster id. */
   readonly lineageMark?: number | undefined;
-  /**
-   * True if the fan-out has reached no leader for some seconds, so that the cluster may have newer events.
-   */
+  /** True if the fan-out has had no contact with a leader for some seconds. The cluster may then have newer events than the fan-out. */
   readonly isCutOff?: boolean | undefined;
 }
 
@@ -70,7 +64,7 @@ export type WatchDeliveryMessage =
       readonly source: SourceId;
       readonly origin: WatchOrigin;
       readonly delivery: WatchDelivery;
-      /** For applications: set if some of the events come from sampled writes. */
+      /** The trace contexts for applications. Set if some of the events come from writes that were sampled for tracing. */
       readonly traces?: RevisionTraces | undefined;
     }
   /** The fan-out doesn't serve this stream (any more). */
@@ -82,7 +76,7 @@ export function encodeWatchOpen(open: WatchOpen): Uint8Array {
     stream: wireId(stream),
     deliver,
     windowBytes,
-    commands: commands.map(wireCommand),
+    commands: commands.map(commandToWire),
     parts,
     client: share?.[0] ?? null,
     connection: share?.[1] ?? null,
@@ -90,7 +84,7 @@ export function encodeWatchOpen(open: WatchOpen): Uint8Array {
 }
 
 /**
- * Keys are views into `bytes`.
+ * Decodes a request to open a watch stream.
  *
  * @throws {DecodeError}
  */
@@ -121,13 +115,13 @@ export function encodeWatchControl(control: WatchControl): Uint8Array {
     stream: wireId(stream),
     ack,
     firstCommand,
-    commands: commands.map(wireCommand),
+    commands: commands.map(commandToWire),
     close,
   }).finish();
 }
 
 /**
- * Keys are views into `bytes`.
+ * Decodes a subscriber's control message.
  *
  * @throws {DecodeError}
  */
@@ -155,13 +149,13 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   const { source, origin, delivery } = message;
   const { stream, sequence, commands, revision, behind } = delivery;
   const { term, authVersion, lineageMark = 0 } = origin;
-  const cutOff = Number(origin.isCutOff === true);
+  const cutOffFlag = Number(origin.isCutOff === true);
   const items = delivery.items.map((item) =>
-    item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),
+    item.kind === "events" ? item : wire.WatchItem.encode(itemToWire(item)).finish(),
   );
   const traces = encodeRevisionTraces(message.traces);
   let size = 4 * FIXED_ID_SIZE + packedSize(behind) + repeatedSize(traces);
-  for (const number of [sequence, commands, revision, term, authVersion, lineageMark, cutOff])
+  for (const number of [sequence, commands, revision, term, authVersion, lineageMark, cutOffFlag])
     size += numberSize(number);
   for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
   const writer = new PartWriter(size, Buffer.allocUnsafe);
@@ -181,7 +175,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   writer.number(12, authVersion);
   for (const trace of traces) writer.bytes(13, trace);
   writer.number(14, lineageMark);
-  writer.number(15, cutOff);
+  writer.number(15, cutOffFlag);
   return writer.takeOnlyPart();
 }
 
@@ -209,7 +203,7 @@ function eventsSize({ watchers, revision, next, nextSub = 0, events }: EventsIte
 }
 
 /**
- * Events are views into `bytes`.
+ * Decodes a delivery of a fan-out. The events in the result are views into `bytes`, not copies.
  *
  * @throws {DecodeError}
  */
@@ -241,7 +235,7 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
   };
 }
 
-function wireCommand(command: WatchCommand): quorate.api.v1.WatchCommand.$Properties {
+function commandToWire(command: WatchCommand): quorate.api.v1.WatchCommand.$Properties {
   switch (command.kind) {
     case "create": {
       const { watcher, next, nextSub = 0, seen, spec } = command;
@@ -297,7 +291,7 @@ function commandFromWire(message: quorate.api.v1.WatchCommand.$Properties): Watc
   throw new DecodeError("WatchCommand", "its kind is not known");
 }
 
-function wireItem(item: Exclude<WatchItem, EventsItem>): quorate.api.v1.WatchItem.$Properties {
+function itemToWire(item: Exclude<WatchItem, EventsItem>): quorate.api.v1.WatchItem.$Properties {
   switch (item.kind) {
     case "created": {
       const { watcher, next, nextSub = 0, revision } = item;

@@ -1,23 +1,19 @@
 import { pickWitnessKeys, type ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
-/**
- * A step from one configuration to the next. Most kinds change one member, so every old majority overlaps
- * with every new one (thesis §4.1). "replace" and "switch" exchange voters through a joint configuration
- * (§4.3), which "leave-joint" ends.
- */
+/** A membership change. Most kinds change one member, so every old majority overlaps with every new majority (Raft thesis §4.1). "replace" and "switch" exchange voters through a joint configuration (§4.3), which "leave-joint" ends. */
 export type ConfigurationChange =
   | { readonly kind: "add-learner"; readonly member: MemberId }
-  /** `member` is new. */
+  /** Adds `member`, which is not in the cluster yet, as a voter. */
   | { readonly kind: "add-voter"; readonly member: MemberId }
   /** `member` is a learner and becomes a voter. */
   | { readonly kind: "promote"; readonly member: MemberId }
   | { readonly kind: "remove"; readonly member: MemberId }
-  /** `by` is new or a learner. */
+  /** Replaces the voter `member` with `by`, which is a new member or a learner. */
   | { readonly kind: "replace"; readonly member: MemberId; readonly by: MemberId }
   /** These voters or learners become the only voters. */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
-  /** A voter that loses its vote becomes a learner if it is among `staying`, and is removed otherwise. */
+  /** Ends the joint configuration. An outgoing voter becomes a learner if it is listed in `staying`, and is removed otherwise. */
   | { readonly kind: "leave-joint"; readonly staying?: readonly MemberId[] };
 
 /** The kind of change that adds a new member, by role. */
@@ -32,7 +28,7 @@ export type ConfigurationError =
   | "member-exists"
   | "member-not-found"
   | "not-a-learner"
-  /** The witness object belongs to the current voters. A half of the new ones must not inherit its claim. */
+  /** The current voter set already uses this witness object. The new voter set needs a fresh object, so that it does not inherit a claim that half of the old voters made. */
   | "object-in-use"
   /** Without a voter, the cluster could never commit anything again. */
   | "no-voters-left";
@@ -61,14 +57,14 @@ export function changeConfiguration(
   const result = changeMembers(configuration, change);
   if (!result.ok) return result;
   const { incoming, incomingObject: oldWitnessKey } = configuration;
-  const next = result.configuration;
-  if (!isJoint(next) && countDifferences(incoming, next.incoming) === 0)
-    return withWitnessKeys(next, oldWitnessKey);
-  const newWitnessKey = next.incoming.length % 2 === 0 ? witnessKey : undefined;
+  const nextConfiguration = result.configuration;
+  if (!isJoint(nextConfiguration) && countDifferences(incoming, nextConfiguration.incoming) === 0)
+    return withWitnessKeys(nextConfiguration, oldWitnessKey);
+  const newWitnessKey = nextConfiguration.incoming.length % 2 === 0 ? witnessKey : undefined;
   if (oldWitnessKey === undefined && newWitnessKey === undefined) return result;
   if (oldWitnessKey === newWitnessKey) return failure("object-in-use");
-  // A half need not overlap with the quorums of another set, even if the sets differ by one voter or by none.
-  return withWitnessKeys({ ...next, outgoing: incoming }, newWitnessKey, oldWitnessKey);
+  // With a witness, half of the voters can be a quorum. Such a half need not overlap with the quorums of another voter set, even if the sets differ by one voter or by none. So the change goes through a joint configuration.
+  return withWitnessKeys({ ...nextConfiguration, outgoing: incoming }, newWitnessKey, oldWitnessKey);
 }
 
 function withWitnessKeys(
@@ -125,10 +121,7 @@ function switchVoters({ incoming, learners }: Configuration, voters: readonly Me
   );
 }
 
-/**
- * True if every quorum under `from` shares a member with every quorum under `to`. This holds if they share a
- * voter set and its object. Without a witness, it also holds if they differ by one voter.
- */
+/** True if every quorum under `from` shares a member with every quorum under `to`. This holds if both configurations have a voter set in common, with the same witness object. Without a witness, it also holds if they differ by one voter. */
 export function isSafeStep(from: Configuration, to: Configuration): boolean {
   if (!isJoint(from) && isJoint(to))
     return countDifferences(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;

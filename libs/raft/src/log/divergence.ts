@@ -26,7 +26,7 @@ import type { RaftLog } from "./raft-log";
  * acknowledged writes.
  */
 export class DivergedError extends InvariantError {
-  /** @param fromIndex The first entry that differs. `undefined`: only a later one is known to differ. */
+  /** @param fromIndex The index of the first entry that differs from the leader's. `undefined` if a conflict was found but its start is unknown. */
   constructor(
     readonly fromIndex: LogIndex | undefined,
     details: Readonly<Record<string, unknown>>,
@@ -38,13 +38,13 @@ export class DivergedError extends InvariantError {
 /**
  * Checks an entry of the leader against the committed part of the log.
  *
- * @param isFirst All earlier entries are known to match.
+ * @param earlierEntriesMatch True if all earlier entries are known to match.
  * @throws {DivergedError}
  */
-export function assertNoConflict(log: RaftLog, entry: EntryId, isFirst = false): void {
+export function assertNoConflict(log: RaftLog, entry: EntryId, earlierEntriesMatch = false): void {
   const { term, index } = entry;
   if (index <= log.commit && logLacksEntry(log, entry))
-    throw new DivergedError(isFirst ? index : undefined, { term, index, commit: log.commit });
+    throw new DivergedError(earlierEntriesMatch ? index : undefined, { term, index, commit: log.commit });
 }
 
 /**
@@ -57,27 +57,24 @@ export function logLacksEntry(log: Pick<RaftLog, "compacted" | "contains">, entr
 }
 
 /**
- * Holds a candidate back if it lacks an entry that a voter knows to be committed. Under Raft's rules such a
- * candidate could not win anyway. But after disks have gone back in time it may have the latest term, and all
- * voters would have to retire once it leads them.
+ * Delays a candidate whose log lacks an entry that a voter knows to be committed. Under Raft's rules such a candidate could not win anyway. But after disks were restored to an older state, the candidate may have the latest term. If it won, all voters would have to retire their data (set it aside as diverged).
  *
- * It is not held back for ever. If no other leader appears, the members that agree are no majority. A
- * retirement then tells the operator what is wrong, while a campaign that never ends would not.
+ * The delay is limited. If no other leader appears, the members with the entry are not a majority. Retiring then tells the operator what is wrong, while an endless campaign would not.
  */
 export class StaleCandidateGuard {
-  /** The ticks since a voter first contradicted this member's log. */
-  #ticks: number | undefined;
+  /** The ticks since a voter first reported a committed entry that this member's log lacks. */
+  #ticksSinceConflict: number | undefined;
 
   constructor(private readonly delayTicksMax: number) {}
 
-  /** Whether a pre-vote counts, if its sender knows `committed` to be committed. */
+  /** Whether this candidate may count a pre-vote. `committed` is an entry that the voter knows to be committed. */
   permits(log: RaftLog, committed: EntryId | undefined): boolean {
     if (committed === undefined || !logLacksEntry(log, committed)) return true;
-    this.#ticks ??= 0;
-    return this.#ticks >= this.delayTicksMax;
+    this.#ticksSinceConflict ??= 0;
+    return this.#ticksSinceConflict >= this.delayTicksMax;
   }
 
   tick(hasLeader: boolean): void {
-    this.#ticks = hasLeader || this.#ticks === undefined ? undefined : this.#ticks + 1;
+    this.#ticksSinceConflict = hasLeader || this.#ticksSinceConflict === undefined ? undefined : this.#ticksSinceConflict + 1;
   }
 }

@@ -2,41 +2,41 @@ import { invariant } from "@quorate/base";
 import type { Entry, LogIndex } from "../types";
 import { countEntriesThatFit, entrySize } from "./entry-size";
 
-/** The newest entries of the log in memory, without a gap up to the last one. */
+/** An in-memory cache of the newest log entries. It has no gaps, and ends with the last entry of the log. */
 export class EntryCache {
   #entries: Entry[] = [];
   /**
    * The number of evicted entries at the front of the array. They are removed in bulk, so eviction is O(1)
    * amortised.
    */
-  #head = 0;
-  #first: LogIndex;
+  #evictedCount = 0;
+  #firstIndex: LogIndex;
   #bytes = 0;
   #evictedBytes = 0;
-  /** The chain hash at `first - 1`. Unknown after a start that loaded only a part of the log. */
-  #chainBefore: number | undefined;
+  /** The chain hash at index `first - 1`. It is unknown if only a part of the log was loaded at startup. */
+  #chainHashBeforeFirst: number | undefined;
 
   constructor(first: LogIndex, chainBefore: number | undefined) {
-    this.#first = first;
-    this.#chainBefore = chainBefore;
+    this.#firstIndex = first;
+    this.#chainHashBeforeFirst = chainBefore;
   }
 
   /** The oldest cached index, or the last index + 1 if the cache is empty. */
   get first(): LogIndex {
-    return this.#first;
+    return this.#firstIndex;
   }
 
   get last(): LogIndex {
-    return (this.#first + this.#entries.length - this.#head - 1) as LogIndex;
+    return (this.#firstIndex + this.#entries.length - this.#evictedCount - 1) as LogIndex;
   }
 
   at(index: LogIndex): Entry | undefined {
-    return index < this.#first ? undefined : this.#entries[this.#head + index - this.#first];
+    return index < this.#firstIndex ? undefined : this.#entries[this.#evictedCount + index - this.#firstIndex];
   }
 
   /** The chain hash at `index`, known for cached entries and for `first - 1`. */
   chainAt(index: LogIndex): number | undefined {
-    return index === this.#first - 1 ? this.#chainBefore : this.at(index)?.chain;
+    return index === this.#firstIndex - 1 ? this.#chainHashBeforeFirst : this.at(index)?.chain;
   }
 
   append(entry: Entry): void {
@@ -50,7 +50,7 @@ export class EntryCache {
    * `bytesMax`.
    */
   slice(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
-    const start = this.#head + from - this.#first;
+    const start = this.#evictedCount + from - this.#firstIndex;
     return this.#entries.slice(
       start,
       start + countEntriesThatFit(this.#entries, start, start + to - from + 1, bytesMax),
@@ -62,38 +62,38 @@ export class EntryCache {
    * entry with chain hash `chainBefore`.
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
-    const keep = this.#head + Math.max(0, index - this.#first);
-    for (let position = keep; position < this.#entries.length; position += 1)
+    const keptLength = this.#evictedCount + Math.max(0, index - this.#firstIndex);
+    for (let position = keptLength; position < this.#entries.length; position += 1)
       this.#bytes -= entrySize(this.#entries[position]!);
-    this.#entries.length = keep;
-    if (index < this.#first) {
-      this.#first = index;
-      this.#chainBefore = chainBefore;
+    this.#entries.length = keptLength;
+    if (index < this.#firstIndex) {
+      this.#firstIndex = index;
+      this.#chainHashBeforeFirst = chainBefore;
     }
   }
 
-  /** Removes everything up to `upTo`, whose chain hash is `chain`. The entry need not be cached. */
-  compactTo(upTo: LogIndex, chain: number): void {
-    if (upTo < this.#first - 1) return; // the cache starts after it
+  /** Removes everything up to `upTo`, whose chain hash is `chainHash`. The entry need not be cached. */
+  compactTo(upTo: LogIndex, chainHash: number): void {
+    if (upTo < this.#firstIndex - 1) return; // the cache starts after it
     this.evict(upTo, 0);
-    this.#first = (upTo + 1) as LogIndex;
-    this.#chainBefore = chain;
+    this.#firstIndex = (upTo + 1) as LogIndex;
+    this.#chainHashBeforeFirst = chainHash;
   }
 
   /** Evicts the oldest entries up to `upTo` until at most `bytesMax` bytes remain. */
   evict(upTo: LogIndex, bytesMax: number): void {
-    while (this.#bytes > bytesMax && this.#first <= upTo) {
-      const oldest = this.#entries[this.#head]!;
+    while (this.#bytes > bytesMax && this.#firstIndex <= upTo) {
+      const oldest = this.#entries[this.#evictedCount]!;
       this.#bytes -= entrySize(oldest);
       this.#evictedBytes += entrySize(oldest);
-      this.#chainBefore = oldest.chain;
-      this.#head += 1;
-      this.#first = (this.#first + 1) as LogIndex;
+      this.#chainHashBeforeFirst = oldest.chain;
+      this.#evictedCount += 1;
+      this.#firstIndex = (this.#firstIndex + 1) as LogIndex;
     }
     // Evicted entries keep their memory until they leave the array.
     if (this.#evictedBytes > this.#bytes / 8) {
-      this.#entries = this.#entries.slice(this.#head);
-      this.#head = 0;
+      this.#entries = this.#entries.slice(this.#evictedCount);
+      this.#evictedCount = 0;
       this.#evictedBytes = 0;
     }
   }

@@ -1,20 +1,14 @@
 import type { Entry } from "../types";
 
-/**
- * The size of an entry without its data: the object in memory, the header in a message. So even empty entries
- * count.
- */
+/** The bytes that an entry costs apart from its data: the object in memory, or the header in a message. With this overhead, even empty entries count towards size limits. */
 const ENTRY_OVERHEAD_BYTES = 48;
 
-/** The size of an entry as all limits in bytes count it. */
+/** Returns the size of an entry, as it counts towards every byte limit. */
 export function entrySize(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
-/**
- * Counts how many of `entries`, from position `start` and before `end`, fit into `bytesMax`. The first always
- * does.
- */
+/** Counts how many entries between the positions `start` (inclusive) and `end` (exclusive) fit into `bytesMax`. The first entry always counts, even if it is larger. */
 export function countEntriesThatFit(
   entries: readonly Entry[],
   start: number,

@@ -1,19 +1,17 @@
 import type { Entry, LogIndex } from "../types";
 import { entrySize } from "./entry-size";
 
-/** Entries are counted in groups of about this size. That is exact enough and saves memory. */
+/** Entry sizes are summed in groups of about this many bytes. That is exact enough, and needs less memory than one size per entry. */
 const GROUP_BYTES = 64 * 1024;
 
-interface Group {
+interface EntryGroup {
   readonly first: LogIndex;
   bytes: number;
 }
 
-/**
- * The size of the log's newest part in bytes. Entries from before the start that were not loaded don't count.
- */
+/** Tracks the size in bytes of the newest part of the log. Older entries that were not loaded at startup are not counted. */
 export class LogSizes {
-  #groups: Group[] = [];
+  #groups: EntryGroup[] = [];
 
   append(entry: Entry): void {
     const last = this.#groups[this.#groups.length - 1];
@@ -22,10 +20,7 @@ export class LogSizes {
     } else last.bytes += entrySize(entry);
   }
 
-  /**
-   * A group that is cut in the middle keeps its full size. The result is too high for a while, so the log is
-   * kept a little shorter.
-   */
+  /** Forgets the entries from `index` on. A group that is cut in the middle keeps its full size. The total is then too high for a while, so compaction keeps a little less of the log. */
   truncateFrom(index: LogIndex): void {
     while (this.#groups.length > 0 && this.#groups[this.#groups.length - 1]!.first >= index)
       this.#groups.pop();
@@ -38,10 +33,7 @@ export class LogSizes {
     this.#groups = firstKept === -1 || index === Infinity ? [] : this.#groups.slice(firstKept);
   }
 
-  /**
-   * The first index of the longest run of groups, up to the end of the log, whose size is at most `bytesMax`.
-   * 0 if all groups fit.
-   */
+  /** Returns the first index of the longest log suffix (in whole groups) that has at most `bytesMax` bytes. Returns 0 if all groups fit. */
   firstWithin(bytesMax: number): LogIndex {
     let bytes = 0;
     for (let position = this.#groups.length - 1; position >= 0; position -= 1) {

@@ -13,7 +13,7 @@ import { TermRuns } from "./term-runs";
 
 export interface RaftLogOptions {
   readonly cacheBytesMax: number;
-  /** Entries that wait for the applier may exceed the cache by this much. */
+  /** Entries that are not applied yet may exceed `cacheBytesMax` by this many bytes. */
   readonly unappliedBytesMax?: number;
   readonly fetchBytesMax: number;
 }
@@ -27,13 +27,13 @@ export class RaftLog {
   readonly #options: RaftLogOptions;
   readonly #persistence: Persistence;
   readonly #sizes = new LogSizes();
-  #compacted: EntryId;
-  #compactedChain: number;
+  #lastCompactedEntry: EntryId;
+  #compactedChainHash: number;
   #termRuns: TermRuns;
   #cache: EntryCache;
-  readonly #fetched: FetchedRanges;
+  readonly #fetchedRanges: FetchedRanges;
   readonly #configurationEntries: ConfigurationEntries;
-  #commit: LogIndex;
+  #commitIndex: LogIndex;
 
   constructor(
     options: RaftLogOptions,
@@ -42,10 +42,10 @@ export class RaftLog {
   ) {
     this.#options = options;
     this.#persistence = dependencies.persistence;
-    this.#compacted = start.compacted;
-    this.#compactedChain = start.compactedChain;
+    this.#lastCompactedEntry = start.compacted;
+    this.#compactedChainHash = start.compactedChain;
     this.#termRuns = new TermRuns(start.compacted, start.termRuns);
-    this.#fetched = new FetchedRanges(options.fetchBytesMax);
+    this.#fetchedRanges = new FetchedRanges(options.fetchBytesMax);
     const first = start.tail[0]?.index ?? ((start.compacted.index + 1) as LogIndex);
     invariant(first > start.compacted.index, "the log begins after the compacted entry", { first });
     invariant(start.tail.length > 0 || start.termRuns.length === 0, "a log that is not empty has a tail");
@@ -61,16 +61,14 @@ export class RaftLog {
       });
     }
     const commit = Math.max(start.hardState.commit, start.compacted.index) as LogIndex;
-    // A log that lost its newest writes is an older log, and the stored commit index belongs to that older
-    // log. The state is newer. If a lost write had replaced entries, the replaced entries are back, at
-    // indexes where the state has applied others. So `applied` does not prove them committed.
+    // A log that lost its newest writes is back at an older version, and so is its stored commit index. The applied state is newer. If a lost write had overwritten entries, the old entries are back, at indexes where the state machine has applied different entries. So `applied` does not prove that the log's entries are committed.
     const hasLostEntries = start.repairUntil !== undefined;
-    this.#commit = (
+    this.#commitIndex = (
       hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
     ) as LogIndex;
-    this.#configurationEntries = new ConfigurationEntries(start.tail, start.applied, this.#commit);
-    invariant(this.#commit <= this.lastIndex, "only entries in the log are committed", {
-      commit: this.#commit,
+    this.#configurationEntries = new ConfigurationEntries(start.tail, start.applied, this.#commitIndex);
+    invariant(this.#commitIndex <= this.lastIndex, "only entries in the log are committed", {
+      commit: this.#commitIndex,
       last: this.lastIndex,
     });
   }
@@ -95,24 +93,19 @@ export class RaftLog {
   }
 
   get compacted(): EntryId {
-    return this.#compacted;
+    return this.#lastCompactedEntry;
   }
 
   get commit(): LogIndex {
-    return this.#commit;
+    return this.#commitIndex;
   }
 
-  /**
-   * The commit index as told to other members and used for applying. It stops before a configuration entry
-   * whose commit isn't durable yet. Once a member acts on such a change, the voters that decided on it may be
-   * gone. A member that forgets the commit in a crash would still need their votes. Ordinary entries need no
-   * such care, because they remove no member.
-   */
+  /** The commit index that is reported to other members and used for applying. It stays below a configuration entry until that entry's commit is durable. The reason: once a member acts on a membership change, the voters that decided on the change may be gone. A member that forgot the commit in a crash would still need their votes. Ordinary entries need no such care, because they remove no member. */
   get settledCommit(): LogIndex {
-    const first = this.#persistence.firstUnsettled;
-    if (first === undefined) return this.#commit;
-    // The log may have restarted meanwhile, after a snapshot that contains the change.
-    return Math.max(this.#compacted.index, Math.min(this.#commit, first - 1)) as LogIndex;
+    const firstUnsettledIndex = this.#persistence.firstUnsettled;
+    if (firstUnsettledIndex === undefined) return this.#commitIndex;
+    // Meanwhile the log may have been reset to a snapshot that contains the configuration change.
+    return Math.max(this.#lastCompactedEntry.index, Math.min(this.#commitIndex, firstUnsettledIndex - 1)) as LogIndex;
   }
 
   get settledCommitId(): EntryId {
@@ -136,7 +129,7 @@ export class RaftLog {
 
   contains(id: EntryId): boolean {
     return (
-      id.index >= this.#compacted.index &&
+      id.index >= this.#lastCompactedEntry.index &&
       id.index <= this.lastIndex &&
       this.#termRuns.termAt(id.index) === id.term
     );
@@ -144,8 +137,8 @@ export class RaftLog {
 
   /** The chain hash at `index`, or `undefined` if the entry is not in memory. */
   chainAt(index: LogIndex): number | undefined {
-    if (index === this.#compacted.index) return this.#compactedChain;
-    return this.#cache.chainAt(index) ?? this.#fetched.at(index)?.chain;
+    if (index === this.#lastCompactedEntry.index) return this.#compactedChainHash;
+    return this.#cache.chainAt(index) ?? this.#fetchedRanges.at(index)?.chain;
   }
 
   /** True if a log that ends with `last` is at least as up-to-date as this one (thesis §3.6.1). */
@@ -155,8 +148,8 @@ export class RaftLog {
 
   /** Returns the last entry at or before `index` whose term is at most `term`. */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
-    const bounded = Math.max(Math.min(index, this.lastIndex), this.#compacted.index) as LogIndex;
-    return this.#termRuns.lastWithTermAtMost(bounded, term);
+    const clampedIndex = Math.max(Math.min(index, this.lastIndex), this.#lastCompactedEntry.index) as LogIndex;
+    return this.#termRuns.lastWithTermAtMost(clampedIndex, term);
   }
 
   /** True if a configuration entry up to `index` isn't applied yet. */
@@ -166,7 +159,7 @@ export class RaftLog {
 
   /** True if a configuration entry follows the commit index. */
   get hasUncommittedConfiguration(): boolean {
-    return this.#configurationEntries.firstBetween(this.#commit, this.lastIndex) !== undefined;
+    return this.#configurationEntries.firstBetween(this.#commitIndex, this.lastIndex) !== undefined;
   }
 
   /** Records that everything up to `index` is applied. */
@@ -188,58 +181,56 @@ export class RaftLog {
    * @param chainBefore The chain hash at `index - 1`.
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
-    invariant(index > this.#commit, "a committed entry is never truncated", { index, commit: this.#commit });
+    invariant(index > this.#commitIndex, "a committed entry is never truncated", { index, commit: this.#commitIndex });
     this.#cache.truncateFrom(index, chainBefore);
     this.#termRuns.truncateFrom(index);
     this.#sizes.truncateFrom(index);
     this.#configurationEntries.truncatedFrom(index);
-    this.#fetched.clear();
+    this.#fetchedRanges.clear();
     this.#persistence.truncateFrom(index);
   }
 
   /** Records that the log store has removed everything up to `lastRemoved`. */
   compactTo(lastRemoved: EntryId, chain: number): void {
-    if (lastRemoved.index <= this.#compacted.index) return; // a newer snapshot has already replaced it
-    invariant(lastRemoved.index <= this.#commit, "only committed entries are removed", { ...lastRemoved });
+    if (lastRemoved.index <= this.#lastCompactedEntry.index) return; // a newer snapshot has already replaced it
+    invariant(lastRemoved.index <= this.#commitIndex, "only committed entries are removed", { ...lastRemoved });
     invariant(this.termAt(lastRemoved.index) === lastRemoved.term, "removed entries are those in the log", {
       ...lastRemoved,
     });
     this.#termRuns.compactTo(lastRemoved.index);
     this.#cache.compactTo(lastRemoved.index, chain);
     this.#sizes.compactTo(lastRemoved.index);
-    this.#compacted = { term: lastRemoved.term, index: lastRemoved.index };
-    this.#compactedChain = chain;
+    this.#lastCompactedEntry = { term: lastRemoved.term, index: lastRemoved.index };
+    this.#compactedChainHash = chain;
   }
 
-  /**
-   * Restarts the log after a snapshot. All entries go: the snapshot contains them, or they conflict with it.
-   */
+  /** Resets the log to start after a snapshot. All entries are dropped: the snapshot contains them, or they conflict with it. */
   restart({ term, index, chain }: SnapshotHead): void {
-    invariant(index > this.#commit, "a snapshot restarts the log only beyond the commit index", { index });
-    this.#compacted = { term, index };
-    this.#compactedChain = chain;
-    this.#termRuns = new TermRuns(this.#compacted, []);
+    invariant(index > this.#commitIndex, "a snapshot restarts the log only beyond the commit index", { index });
+    this.#lastCompactedEntry = { term, index };
+    this.#compactedChainHash = chain;
+    this.#termRuns = new TermRuns(this.#lastCompactedEntry, []);
     this.#cache = new EntryCache((index + 1) as LogIndex, chain);
     this.#sizes.compactTo(Infinity as LogIndex);
     this.#configurationEntries.restartedAfter(index);
-    this.#fetched.clear();
-    this.#commit = index;
+    this.#fetchedRanges.clear();
+    this.#commitIndex = index;
   }
 
-  /** The lowest index from which on the log has at most `bytesMax` bytes, as far as sizes are known. */
+  /** Returns the first index of the longest log suffix that has at most `bytesMax` bytes, as far as sizes are known. */
   firstWithin(bytesMax: number): LogIndex {
     return this.#sizes.firstWithin(bytesMax);
   }
 
   commitTo(index: LogIndex): void {
-    invariant(index >= this.#commit, "the commit index never moves back", { from: this.#commit, to: index });
+    invariant(index >= this.#commitIndex, "the commit index never moves back", { from: this.#commitIndex, to: index });
     invariant(index <= this.lastIndex, "only entries in the log are committed", {
       to: index,
       last: this.lastIndex,
     });
-    const change = this.#configurationEntries.firstBetween(this.#commit, index);
-    if (change !== undefined) this.#persistence.persistCommit(change);
-    this.#commit = index;
+    const configurationIndex = this.#configurationEntries.firstBetween(this.#commitIndex, index);
+    if (configurationIndex !== undefined) this.#persistence.persistCommit(configurationIndex);
+    this.#commitIndex = index;
   }
 
   /**
@@ -248,40 +239,37 @@ export class RaftLog {
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] | undefined {
     if (from >= this.#cache.first) return this.#cache.slice(from, to, bytesMax);
-    const fetched = this.#fetched.slice(from, to, bytesMax);
+    const fetched = this.#fetchedRanges.slice(from, to, bytesMax);
     if (fetched === undefined) this.request(from);
     return fetched;
   }
 
-  /** Requests the entries below the cache from the log store, from `from` on. */
+  /** Asks the log store for the entries from `from` up to the first cached entry. */
   request(from: LogIndex): void {
-    this.#fetched.request(from, Math.max(from, this.#cache.first - 1) as LogIndex);
+    this.#fetchedRanges.request(from, Math.max(from, this.#cache.first - 1) as LogIndex);
   }
 
   fetched(from: LogIndex, entries: readonly Entry[]): void {
-    this.#fetched.receive(from, entries, (index) =>
-      index >= this.#compacted.index && index <= this.lastIndex ? this.#termRuns.termAt(index) : undefined,
+    this.#fetchedRanges.receive(from, entries, (index) =>
+      index >= this.#lastCompactedEntry.index && index <= this.lastIndex ? this.#termRuns.termAt(index) : undefined,
     );
   }
 
   takeFetches(): RaftEffect[] {
-    return this.#fetched.take();
+    return this.#fetchedRanges.take();
   }
 
   /** Allows failed fetches to be repeated. */
   retryFetches(): void {
-    this.#fetched.retry();
+    this.#fetchedRanges.retry();
   }
 
   /** Drops fetched entries, because no follower needs them any more. */
   forgetFetched(): void {
-    this.#fetched.clear();
+    this.#fetchedRanges.clear();
   }
 
-  /**
-   * The size of the entries after `after` up to `to` that are in memory. Uncommitted entries always are,
-   * except some that a start did not load.
-   */
+  /** Returns the total size of the cached entries between `after` (exclusive) and `to` (inclusive). Uncommitted entries are always cached, unless they were not loaded at startup. */
   bytesBetween(after: LogIndex, to: LogIndex): number {
     let bytes = 0;
     for (let index = Math.max(after + 1, this.#cache.first); index <= to; index += 1)
@@ -289,14 +277,11 @@ export class RaftLog {
     return bytes;
   }
 
-  /**
-   * Evicts the oldest entries in memory that are durable and applied. An applier that lags far must fetch
-   * committed ones, too.
-   */
+  /** Evicts the oldest cached entries that are durable and applied. If the applier lags far behind, committed but unapplied entries are evicted too, and the applier must fetch them from the log store. */
   evict(applied: LogIndex): void {
     const { cacheBytesMax, unappliedBytesMax = Infinity } = this.#options;
     this.#cache.evict(Math.min(applied, this.durable) as LogIndex, cacheBytesMax);
-    this.#cache.evict(Math.min(this.#commit, this.durable) as LogIndex, cacheBytesMax + unappliedBytesMax);
+    this.#cache.evict(Math.min(this.#commitIndex, this.durable) as LogIndex, cacheBytesMax + unappliedBytesMax);
   }
 }
 

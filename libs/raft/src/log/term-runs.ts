@@ -6,10 +6,7 @@ import type { EntryId, LogIndex, Term } from "../types";
  * many runs as it had leaders. So all terms fit into memory although most entries are only on disk.
  */
 export class TermRuns {
-  /**
-   * Ascending in term and index. The first is the compacted entry just before the log, whose term is still
-   * known.
-   */
+  /** The first entry of each term, in ascending order. The first element is the last compacted entry, whose term is still known. */
   #runs: EntryId[];
 
   constructor(compacted: EntryId, runs: readonly EntryId[]) {
@@ -44,18 +41,15 @@ export class TermRuns {
     return this.#runs[this.#findRun(index)]!.term;
   }
 
-  /**
-   * Returns the last entry at or before `index` whose term is at most `term`. This is the last place where
-   * the log could match another log that has `term` at `index`. Skips a whole run of a greater term at once.
-   */
+  /** Returns the last entry at or before `index` whose term is at most `term`. This is the last entry at which the log could match another log that has `term` at `index`. All entries of a greater term are skipped at once. */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
-    let run = this.#findRun(index);
+    let runIndex = this.#findRun(index);
     let candidate = index;
-    while (run > 0 && this.#runs[run]!.term > term) {
-      candidate = (this.#runs[run]!.index - 1) as LogIndex;
-      run -= 1;
+    while (runIndex > 0 && this.#runs[runIndex]!.term > term) {
+      candidate = (this.#runs[runIndex]!.index - 1) as LogIndex;
+      runIndex -= 1;
     }
-    return { term: this.#runs[run]!.term, index: candidate };
+    return { term: this.#runs[runIndex]!.term, index: candidate };
   }
 
   #findRun(index: LogIndex): number {

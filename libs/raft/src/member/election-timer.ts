@@ -1,19 +1,13 @@
 import { type Prng, randomInteger } from "@quorate/base";
 import type { RaftOptions } from "../options";
 
-/**
- * Counts the ticks since the last message from a leader. Two timeouts depend on it: after the randomised one
- * the member campaigns; after the minimum one it may vote for others.
- */
+/** Counts the ticks since the last message from a leader. After the randomised election timeout, the member campaigns. After the minimum election timeout, it may vote for other candidates. */
 export class ElectionTimer {
   readonly #minimumTicks: number;
   readonly #prng: Prng;
-  #elapsed = 0;
-  #timeout: number;
-  /**
-   * Whether a leader is assumed to exist. A restarted member may have heard from one just before, so this
-   * starts as true.
-   */
+  #elapsedTicks = 0;
+  #timeoutTicks: number;
+  /** Whether a leader is assumed to exist. It starts as true, because a member may have heard from a leader just before its restart. */
   #hasLeaderContact = true;
   #ticksSinceLeaderContact: number;
 
@@ -27,7 +21,7 @@ export class ElectionTimer {
     this.#minimumTicks = electionTimeoutTicks;
     this.#ticksSinceLeaderContact = initialLeaderlessTicks;
     this.#prng = dependencies.prng;
-    this.#timeout = this.#randomTimeout();
+    this.#timeoutTicks = this.#randomTimeout();
   }
 
   /**
@@ -39,17 +33,17 @@ export class ElectionTimer {
   }
 
   get expired(): boolean {
-    return this.#elapsed >= this.#timeout;
+    return this.#elapsedTicks >= this.#timeoutTicks;
   }
 
   tick(): void {
-    this.#elapsed += 1;
+    this.#elapsedTicks += 1;
     this.#ticksSinceLeaderContact += 1;
   }
 
   /** A message from the current leader arrived. */
   onLeaderContact(): void {
-    this.#elapsed = 0;
+    this.#elapsedTicks = 0;
     this.#hasLeaderContact = true;
     this.#ticksSinceLeaderContact = 0;
   }
@@ -61,8 +55,8 @@ export class ElectionTimer {
 
   /** Starts a new timeout with a new random length. */
   restart(): void {
-    this.#elapsed = 0;
-    this.#timeout = this.#randomTimeout();
+    this.#elapsedTicks = 0;
+    this.#timeoutTicks = this.#randomTimeout();
   }
 
   #randomTimeout(): number {

@@ -33,10 +33,7 @@ export class RaftMember {
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
-  /**
-   * How far the shell has read entries that can't be applied yet, and what it found. See the input
-   * `apply-paused`.
-   */
+  /** Set while applying is paused: how far the shell has read ahead in the log, and how many voter changes it found there. See the input `apply-paused`. */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
   leaderlessTicks = 0;
@@ -45,18 +42,18 @@ export class RaftMember {
   #configuration: Configuration;
   #term: Term;
   #vote: MemberId | undefined;
-  #leaderMatch = 0 as LogIndex;
+  #leaderMatchIndex = 0 as LogIndex;
   #effects: RaftEffect[] = [];
   #nextRequestId: number;
-  /** The newest entry that another member has reported as committed, and that the log lacked then. */
-  #missingCommitted: EntryId | undefined;
+  /** The newest entry that another member reported as committed while this member's log lacked it. */
+  #missingCommittedEntry: EntryId | undefined;
 
   constructor(
     options: RaftOptions,
     start: RaftStart,
     dependencies: { readonly prng: Prng; readonly chainHash: ChainHash },
   ) {
-    const last = start.tail[start.tail.length - 1]?.index ?? start.compacted.index;
+    const lastIndex = start.tail[start.tail.length - 1]?.index ?? start.compacted.index;
     this.options = options;
     this.#configuration = start.configuration;
     this.chainHash = dependencies.chainHash;
@@ -64,7 +61,7 @@ export class RaftMember {
     this.transfer = new LeadershipTransfer(options.electionTimeoutTicks, {
       onEnded: (effect) => this.emit(effect),
     });
-    this.#persistence = new Persistence(last, start.hardState);
+    this.#persistence = new Persistence(lastIndex, start.hardState);
     this.#outbox = new Outbox({ persistence: this.#persistence });
     const logOptions = {
       cacheBytesMax: options.cacheBytesMax,
@@ -107,23 +104,17 @@ export class RaftMember {
     return isVoter(this.configuration, this.id);
   }
 
-  /**
-   * True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must
-   * apply what it commits. Its log must have lost nothing. It must also know the voters.
-   */
+  /** True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must apply what it commits. Its log must have lost nothing. And its applied configuration must be recent enough. */
   get mayCampaign(): boolean {
-    return this.mayLead && this.#knowsVoters;
+    return this.mayLead && this.#hasRecentConfiguration;
   }
 
   /**
-   * Whether this member's applied voters are recent enough for a campaign. Every change in the log may be in
-   * effect elsewhere, whether or not this member knows that it is committed. Majorities before and after one
-   * change overlap, but voters that are two changes old could elect a second leader.
+   * Whether this member's applied configuration is recent enough for a campaign. Every membership change in the log may be in effect elsewhere, whether or not this member knows that it is committed. Majorities before and after one change overlap, but a voter set that is two changes old could elect a second leader.
    *
-   * A log has at most one uncommitted change, so a member normally applies the committed ones first. A member
-   * that can't apply entries (see `readAhead`) counts both kinds.
+   * A log has at most one uncommitted change, so a member normally applies the committed changes first. A member that can't apply entries (see `readAhead`) counts the committed and the uncommitted changes together.
    */
-  get #knowsVoters(): boolean {
+  get #hasRecentConfiguration(): boolean {
     const { log, readAhead } = this;
     if (!log.isConfigurationUnapplied(log.commit)) return true;
     if (readAhead === undefined || readAhead.readUpTo < log.commit) return false;
@@ -152,18 +143,12 @@ export class RaftMember {
     return this.#persistence.hardStateId <= this.#persistence.persistedId;
   }
 
-  /**
-   * True if the log lacks an entry that another member has called committed. The disk may then have gone back
-   * in time. The other half would refuse its vote, so this member must not lead by a claim either.
-   */
+  /** True if the log lacks an entry that another member has reported as committed. This member's disk may then have been restored to an older state. The other half of the voters would refuse to vote for this member, so it must not become leader by claiming the witness either. */
   get lacksCommitted(): boolean {
-    return this.#missingCommitted !== undefined && logLacksEntry(this.log, this.#missingCommitted);
+    return this.#missingCommittedEntry !== undefined && logLacksEntry(this.log, this.#missingCommittedEntry);
   }
 
-  /**
-   * Whether this member may claim the witness. It must be able to serve at once if it led. Otherwise its
-   * claim would only lock out the other half.
-   */
+  /** Whether this member may claim the witness for its half of the voters. The member must be able to serve at once as the leader. Otherwise its claim would only lock out the other half. */
   get mayClaim(): boolean {
     return (
       this.mayCampaign &&
@@ -188,18 +173,18 @@ export class RaftMember {
     invariant(Number.isSafeInteger(term), "a term is at most 2^53-1", { term });
     this.#term = term;
     this.#vote = vote;
-    this.#leaderMatch = 0 as LogIndex;
+    this.#leaderMatchIndex = 0 as LogIndex;
     this.#persistence.hardStateChanged();
   }
 
-  /** The log is known to match that of the current leader up to this index. 0 after a restart. */
+  /** The index up to which this member's log is known to match the current leader's log. 0 after a restart. */
   get leaderMatch(): LogIndex {
-    return this.#leaderMatch;
+    return this.#leaderMatchIndex;
   }
 
   /** Records that the current leader's log matches this member's up to `index`. */
   advanceLeaderMatch(index: LogIndex): void {
-    this.#leaderMatch = Math.max(this.#leaderMatch, index) as LogIndex;
+    this.#leaderMatchIndex = Math.max(this.#leaderMatchIndex, index) as LogIndex;
   }
 
   grantVote(candidate: MemberId): void {
@@ -221,14 +206,11 @@ export class RaftMember {
     this.#outbox.sendWhenDurable(to, this.#term, message, ackedIndex);
   }
 
-  /**
-   * Another member knows that `id` is committed. If the log contains this entry, everything up to it is
-   * committed here too.
-   */
+  /** Records that another member knows the entry `id` to be committed. If this member's log contains the entry, the commit index advances to it. */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
-    if (id.index > (this.#missingCommitted?.index ?? 0) && logLacksEntry(this.log, id))
-      this.#missingCommitted = id;
+    if (id.index > (this.#missingCommittedEntry?.index ?? 0) && logLacksEntry(this.log, id))
+      this.#missingCommittedEntry = id;
   }
 
   truncateFrom(index: LogIndex, chainBefore: number): void {
@@ -236,13 +218,13 @@ export class RaftMember {
   }
 
   /**
-   * Restarts the log after a snapshot. Earlier changes of this turn become a write of their own.
+   * Resets the log to start after a snapshot. Log changes that are still pending are persisted by a separate, earlier write.
    *
    * @returns The id of the write that makes the restart durable.
    */
   restartLog(restart: LogRestart): number {
     const { snapshot, keepsEntries } = restart;
-    this.#takePersist(this.#effects);
+    this.#pushPersistEffect(this.#effects);
     this.#persistence.restart(restart);
     if (keepsEntries) {
       this.log.commitTo(Math.max(this.log.commit, snapshot.index) as LogIndex);
@@ -260,7 +242,7 @@ export class RaftMember {
   persisted(id: number): void {
     this.#persistence.complete(id);
     const { log } = this;
-    // After a restart of the log, its new start may not be durable yet.
+    // After the log was reset to a snapshot, the reset may not be durable yet.
     if (!this.repair.active || log.durable < log.compacted.index) return;
     const last = { term: log.termAt(log.durable), index: log.durable };
     const committed = this.repair.onDurable(last);
@@ -282,12 +264,12 @@ export class RaftMember {
   takeEffects(): RaftEffect[] {
     const effects = this.#effects;
     this.#effects = [];
-    this.#takePersist(effects);
+    this.#pushPersistEffect(effects);
     const envelopes = this.#outbox.take(this.#term);
     if (envelopes.length > 0) effects.push({ kind: "send", envelopes });
     return effects;
   }
-  #takePersist(effects: RaftEffect[]): void {
+  #pushPersistEffect(effects: RaftEffect[]): void {
     const hardState: HardState = { term: this.#term, vote: this.#vote, commit: this.log.commit };
     const persist = this.#persistence.take(hardState);
     if (persist !== undefined) effects.push(persist);

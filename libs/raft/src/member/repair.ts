@@ -5,7 +5,7 @@
  * while C lags behind. Now A fails, and B restarts with a corrupt log that ends at entry 6. By Raft's rules B
  * would vote for C, and C would lead without a committed entry.
  *
- * But B can know what it has lost. Its anchor or its applied state shows at the start that the log was
+ * But B can know what it has lost. Its anchor file or its applied state shows at the start that the log was
  * longer, or a heartbeat shows it later. So B remembers the newest lost entry as `until`. Until its durable
  * log reaches that entry again, the member
  *
@@ -33,45 +33,42 @@ import type { EntryId, LogIndex } from "../types";
 /** Remembers the newest entry that the log has lost, until the log has reached it again. */
 export class RepairMode {
   /** The applied index. Entries up to it were committed, and may be among the lost ones. */
-  readonly #applied: LogIndex;
-  #until: EntryId | undefined;
+  readonly #appliedIndex: LogIndex;
+  #newestLostEntry: EntryId | undefined;
 
   constructor(until: EntryId | undefined, applied: LogIndex) {
-    this.#until = until;
-    this.#applied = applied;
+    this.#newestLostEntry = until;
+    this.#appliedIndex = applied;
   }
 
   /** The newest lost entry, or `undefined` if no entries are lost. */
   get until(): EntryId | undefined {
-    return this.#until;
+    return this.#newestLostEntry;
   }
 
   get active(): boolean {
-    return this.#until !== undefined;
+    return this.#newestLostEntry !== undefined;
   }
 
   /**
-   * Records that `lost` was found missing while the member runs.
+   * Records that the entry `lost` was found to be missing from the log while the member is running.
    *
-   * @returns False if that was known already.
+   * @returns False if this loss was known already.
    */
   recordLoss(lost: EntryId): boolean {
-    if (this.#until !== undefined && isAtLeastAsUpToDate(this.#until, lost)) return false;
-    this.#until = lost;
+    if (this.#newestLostEntry !== undefined && isAtLeastAsUpToDate(this.#newestLostEntry, lost)) return false;
+    this.#newestLostEntry = lost;
     return true;
   }
 
-  /** True if the lost entries allow a vote for a candidate whose log ends with `last`. */
+  /** True if a candidate whose log ends with `last` is at least as up-to-date as the lost entries, so that this member may vote for it. */
   permits(last: EntryId): boolean {
-    return this.#until === undefined || isAtLeastAsUpToDate(last, this.#until);
+    return this.#newestLostEntry === undefined || isAtLeastAsUpToDate(last, this.#newestLostEntry);
   }
 
-  /**
-   * True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. They
-   * may be uncommitted.
-   */
+  /** True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. The entries that it lacks may never have been committed. */
   isInDoubt(last: EntryId): boolean {
-    return !this.permits(last) && last.index >= this.#applied;
+    return !this.permits(last) && last.index >= this.#appliedIndex;
   }
 
   /**
@@ -81,12 +78,12 @@ export class RepairMode {
    *   has the applied entries again, because every leader of a later term has all committed entries.
    */
   onDurable(last: EntryId): LogIndex | undefined {
-    if (this.#until === undefined || !this.permits(last)) return undefined;
-    this.#until = undefined;
-    invariant(last.index >= this.#applied, "a repaired log holds all applied entries", {
+    if (this.#newestLostEntry === undefined || !this.permits(last)) return undefined;
+    this.#newestLostEntry = undefined;
+    invariant(last.index >= this.#appliedIndex, "a repaired log holds all applied entries", {
       last: last.index,
-      applied: this.#applied,
+      applied: this.#appliedIndex,
     });
-    return this.#applied;
+    return this.#appliedIndex;
   }
 }

@@ -9,14 +9,11 @@ interface TransferInProgress {
   ticks: number;
 }
 
-/**
- * A leadership transfer (thesis §3.10), as the old leader sees it. It continues after the role has ended,
- * because the outcome is known only when a new leader appears. It always ends within two election timeouts.
- */
+/** A leadership transfer (thesis §3.10), as the old leader sees it. The transfer continues after the old leader has stepped down, because the outcome is known only when a new leader appears. A transfer always ends within two election timeouts. */
 export class LeadershipTransfer {
   readonly #timeoutTicks: number;
   readonly #onEnded: (effect: RaftEffect) => void;
-  #current: TransferInProgress | undefined;
+  #currentTransfer: TransferInProgress | undefined;
 
   constructor(timeoutTicks: number, dependencies: { readonly onEnded: (effect: RaftEffect) => void }) {
     this.#timeoutTicks = timeoutTicks;
@@ -25,11 +22,11 @@ export class LeadershipTransfer {
 
   /** The transfer target, while a transfer is in progress. */
   get to(): MemberId | undefined {
-    return this.#current?.to;
+    return this.#currentTransfer?.to;
   }
 
   begin(id: number, to: MemberId, term: Term): void {
-    this.#current = { id, to, term, ticks: 0 };
+    this.#currentTransfer = { id, to, term, ticks: 0 };
   }
 
   /**
@@ -38,21 +35,21 @@ export class LeadershipTransfer {
    * @param leading True if this member still leads, so that it can continue after a timeout.
    */
   tick(leading: boolean): void {
-    if (this.#current === undefined) return;
-    this.#current.ticks += 1;
-    if (this.#current.ticks >= (leading ? 1 : 2) * this.#timeoutTicks) this.end("timed-out");
+    if (this.#currentTransfer === undefined) return;
+    this.#currentTransfer.ticks += 1;
+    if (this.#currentTransfer.ticks >= (leading ? 1 : 2) * this.#timeoutTicks) this.end("timed-out");
   }
 
   /** Ends the transfer if `leader` leads a new `term`. */
   leaderSeen(leader: MemberId, term: Term): void {
-    if (this.#current === undefined || term === this.#current.term) return;
-    this.end(leader === this.#current.to ? "done" : "another-leader");
+    if (this.#currentTransfer === undefined || term === this.#currentTransfer.term) return;
+    this.end(leader === this.#currentTransfer.to ? "done" : "another-leader");
   }
 
   end(outcome: TransferOutcome): void {
-    if (this.#current === undefined) return;
-    const { id } = this.#current;
-    this.#current = undefined;
+    if (this.#currentTransfer === undefined) return;
+    const { id } = this.#currentTransfer;
+    this.#currentTransfer = undefined;
     this.#onEnded({ kind: "transfer-ended", id, outcome });
   }
 }

@@ -21,31 +21,22 @@ import type { RaftEffect } from "../effect";
 import type { RaftOptions } from "../options";
 import type { Configuration, MemberId, WitnessObjectState } from "../types";
 
-/**
- * The longest time, in election timeouts, for which other members let a leader claim first. It also applies
- * until the store's latency is known.
- */
-const HEAD_START_TIMEOUTS = 2;
-/**
- * For how many election timeouts a member that has announced its shutdown counts as stopping. After that it
- * counts again, if it still runs.
- */
+/** The maximum head start, in election timeouts: how long other members wait so that the leader can claim the witness first. This value is also used until the witness store's latency is known. */
+const HEAD_START_ELECTION_TIMEOUTS_MAX = 2;
+/** For how many election timeouts a member that has announced its shutdown counts as stopping. If the member still runs after that time, it counts as a normal voter again. */
 export const STOP_TIMEOUTS = 10;
-/** How often a voter reads a witness object, in election timeouts. */
-const READ_TIMEOUTS = 10;
+/** The interval between a voter's reads of a witness object, in election timeouts. */
+const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
 /**
  * A claim that has failed is repeated after this fraction of an election timeout, so that the leader gets
  * several attempts.
  */
-const RETRY_TIMEOUTS = 0.2;
-/**
- * How long, in election timeouts, a majority must keep up before a claimed witness object is renewed. The
- * wait grows on a flapping link, where each new claim would pause the writes.
- */
-const RENEWAL_TIMEOUTS = { first: 5, max: 60 };
+const CLAIM_RETRY_ELECTION_TIMEOUTS = 0.2;
+/** How long a majority of the voters must keep up with the leader before a claimed witness object is replaced by a fresh one, in election timeouts. The wait doubles from `first` to `max` on a flapping link, because each new claim would pause the writes. */
+const RENEWAL_ELECTION_TIMEOUTS = { first: 5, max: 60 };
 
-/** What this member knows about a witness object of the applied configuration. Its times are ticks. */
-interface TrackedObject {
+/** What this member knows about a witness object of the applied configuration. Times are in ticks. */
+interface TrackedWitnessObject {
   readonly voters: readonly MemberId[];
   state: WitnessObjectState["kind"];
   lastRequestAt: number;
@@ -58,24 +49,18 @@ export interface WitnessClaim {
   readonly half: readonly MemberId[];
 }
 
-/**
- * Reads and claims the objects of the applied configuration, and remembers the confirmed claims until the
- * member ends.
- */
+/** Reads and claims the witness objects of the applied configuration. Claims that the witness store has confirmed are remembered in memory. */
 export class Witness {
-  readonly #objects = new Map<string, TrackedObject>();
-  readonly #claims = new Map<string, readonly MemberId[]>();
-  #now = 0;
+  readonly #witnessObjects = new Map<string, TrackedWitnessObject>();
+  readonly #confirmedClaims = new Map<string, readonly MemberId[]>();
+  #currentTick = 0;
   #leaderSeenAt = 0;
   #stoppingUntil = 0;
-  /**
-   * The claims that have followed each other closely, and the last tick at which the newest of them was in
-   * use.
-   */
+  /** Tracks flapping, for the backoff of renewals: the number of witness claims in quick succession, the key of the newest claimed object, and the last tick at which that claim was in use. */
   #recentClaims = { count: 0, object: "", at: 0 };
-  /** True if a configuration has had an object since this member started. */
+  /** True if any configuration has had a witness object since this member started. */
   wasInUse = false;
-  /** For how many ticks other members let a leader claim first. See the input `witness-handleResponse`. */
+  /** For how many ticks other members wait so that the leader can claim the witness first. See the input `witness-answered`. */
   headStartTicks = Infinity;
 
   constructor(
@@ -86,168 +71,157 @@ export class Witness {
   }
 
   get isInUse(): boolean {
-    return this.#objects.size > 0;
+    return this.#witnessObjects.size > 0;
   }
 
   get claims(): Claims<MemberId> {
-    return this.#claims;
+    return this.#confirmedClaims;
   }
 
-  /**
-   * Whether this member has announced its shutdown. A claim would then only lock out the other half, which
-   * may be the only one that comes back.
-   */
+  /** Whether this member has announced its shutdown. It must then not claim the witness: the claim would only lock out the other half of the voters, which may be the only half that comes back. */
   get isStopping(): boolean {
-    return this.#now < this.#stoppingUntil;
+    return this.#currentTick < this.#stoppingUntil;
   }
 
-  /**
-   * True one tick before the leader's head start ends. A member must ask for pre-votes by then, whatever its
-   * random timeout.
-   */
+  /** True one tick before the leader's head start for claiming the witness ends. The member must then start a pre-vote, even if its randomised election timeout has not expired. */
   get isClaimDue(): boolean {
     if (!this.isInUse) return false;
     const { incoming } = this.member.configuration;
-    // If the others are a majority, they would split their votes by asking at the same time.
+    // The pre-votes are staggered: if the remaining voters are a majority, simultaneous campaigns would split their votes.
     const staggerTicks = incoming.length > 2 ? incoming.indexOf(this.options.memberId) : 0;
-    return this.#now - this.#leaderSeenAt === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
+    return this.#currentTick - this.#leaderSeenAt === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
   }
 
-  /**
-   * For how many ticks a member must lack a leader before it claims. A leader claims at the first tick after
-   * an election timeout without responses, and then has its head start.
-   */
+  /** For how many ticks a member must be without a leader before it claims the witness. A leader claims one tick after an election timeout without responses. The leader's head start is added to that. */
   get #claimDelayTicks(): number {
     const { electionTimeoutTicks: timeout } = this.options;
-    return timeout + Math.min(1 + this.headStartTicks, HEAD_START_TIMEOUTS * timeout);
+    return timeout + Math.min(1 + this.headStartTicks, HEAD_START_ELECTION_TIMEOUTS_MAX * timeout);
   }
 
   get renewalTicks(): number {
-    const { first, max } = RENEWAL_TIMEOUTS;
+    const { first, max } = RENEWAL_ELECTION_TIMEOUTS;
     return Math.min(max, first * 2 ** (this.#recentClaims.count - 1)) * this.options.electionTimeoutTicks;
   }
 
   stateOf(witnessKey: string): WitnessObjectState["kind"] {
-    const { state } = this.#objects.get(witnessKey)!;
-    return state !== "missing" && this.#claims.has(witnessKey) ? "claimed" : state;
+    const { state } = this.#witnessObjects.get(witnessKey)!;
+    return state !== "missing" && this.#confirmedClaims.has(witnessKey) ? "claimed" : state;
   }
 
   reconfigured(): void {
-    const sets = voterSetsOf(this.member.configuration);
-    for (const trackedKey of this.#objects.keys()) {
-      if (sets.some(({ object: witnessKey }) => witnessKey === trackedKey)) continue;
-      this.#objects.delete(trackedKey);
-      this.#claims.delete(trackedKey);
+    const voterSets = voterSetsOf(this.member.configuration);
+    for (const trackedKey of this.#witnessObjects.keys()) {
+      if (voterSets.some(({ object: witnessKey }) => witnessKey === trackedKey)) continue;
+      this.#witnessObjects.delete(trackedKey);
+      this.#confirmedClaims.delete(trackedKey);
     }
-    for (const { object: witnessKey, voters } of sets)
-      if (witnessKey !== undefined && !this.#objects.has(witnessKey))
-        this.#objects.set(witnessKey, { voters, state: "unknown", lastRequestAt: -Infinity, nextClaimAt: 0 });
+    for (const { object: witnessKey, voters } of voterSets)
+      if (witnessKey !== undefined && !this.#witnessObjects.has(witnessKey))
+        this.#witnessObjects.set(witnessKey, { voters, state: "unknown", lastRequestAt: -Infinity, nextClaimAt: 0 });
     this.wasInUse ||= this.isInUse;
   }
 
-  /** Records that there is a leader, so that this member doesn't claim as a candidate for a while. */
+  /** Records that there is a leader. This restarts the delay before this member may claim the witness as a candidate. */
   leaderSeen(): void {
-    this.#leaderSeenAt = this.#now;
+    this.#leaderSeenAt = this.#currentTick;
   }
 
   markStopping(): void {
-    this.#stoppingUntil = this.#now + STOP_TIMEOUTS * this.options.electionTimeoutTicks;
+    this.#stoppingUntil = this.#currentTick + STOP_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
   /** Makes the next tick read the witness objects, because another member may just have claimed one. */
   readSoon(): void {
-    for (const tracked of this.#objects.values()) tracked.lastRequestAt = -Infinity;
+    for (const witnessObject of this.#witnessObjects.values()) witnessObject.lastRequestAt = -Infinity;
   }
 
   tick(): void {
-    this.#now += 1;
+    this.#currentTick += 1;
     const { memberId, electionTimeoutTicks: timeout } = this.options;
     if (!this.isInUse || !isVoter(this.member.configuration, memberId)) return;
-    this.#countClaims();
-    // Once is enough, because the response to a claim tells the same as a read.
-    if (this.#now - this.#leaderSeenAt === timeout) this.readSoon();
-    for (const [witnessKey, tracked] of this.#objects) {
-      if (this.#now - tracked.lastRequestAt < READ_TIMEOUTS * timeout) continue;
-      tracked.lastRequestAt = this.#now;
+    this.#updateRecentClaims();
+    // Read the witness objects once when the leader is lost. Further reads are not needed, because the response to a claim also reports the object's state.
+    if (this.#currentTick - this.#leaderSeenAt === timeout) this.readSoon();
+    for (const [witnessKey, witnessObject] of this.#witnessObjects) {
+      if (this.#currentTick - witnessObject.lastRequestAt < READ_INTERVAL_ELECTION_TIMEOUTS * timeout) continue;
+      witnessObject.lastRequestAt = this.#currentTick;
       this.member.emit({ kind: "ask-witness", object: witnessKey });
     }
   }
 
   /**
-   * Returns the next claim that the members selected by `counts` need for a quorum. The outgoing set comes
-   * first, so that two racing halves don't get one set each.
+   * Returns the next witness claim that the members selected by `isIncluded` need in order to be a quorum. In a joint configuration the outgoing voter set is claimed first, so that two racing halves can't win one set each.
    *
-   * @returns `undefined` if they are a quorum already, or if no claims would make them one.
+   * @returns `undefined` if the members are a quorum already, or if no claims would make them a quorum.
    */
-  neededClaim(counts: (member: MemberId) => boolean): WitnessClaim | undefined {
-    let first: WitnessClaim | undefined;
+  neededClaim(isIncluded: (member: MemberId) => boolean): WitnessClaim | undefined {
+    let firstNeededClaim: WitnessClaim | undefined;
     for (const { object: witnessKey, voters } of voterSetsOf(this.member.configuration)) {
-      if (includesMajority(voters, counts)) continue;
-      const half = voters.filter(counts);
+      if (includesMajority(voters, isIncluded)) continue;
+      const half = voters.filter(isIncluded);
       if (witnessKey === undefined || !isHalf(half, voters)) return undefined;
-      const confirmed = this.#claims.get(witnessKey);
-      if (confirmed === undefined) first ??= { object: witnessKey, half };
-      else if (!confirmed.every(counts)) return undefined;
+      const confirmedHalf = this.#confirmedClaims.get(witnessKey);
+      if (confirmedHalf === undefined) firstNeededClaim ??= { object: witnessKey, half };
+      else if (!confirmedHalf.every(isIncluded)) return undefined;
     }
-    return first;
+    return firstNeededClaim;
   }
 
-  /** Sends a claim, unless the last one may still be answered. */
+  /** Sends a claim to the witness store, unless the response to the previous claim may still arrive. */
   claim({ object: witnessKey, half }: WitnessClaim): void {
-    const tracked = this.#objects.get(witnessKey)!;
-    if (this.#now < tracked.nextClaimAt) return;
-    tracked.lastRequestAt = this.#now;
-    tracked.nextClaimAt = this.#now + this.options.electionTimeoutTicks;
+    const witnessObject = this.#witnessObjects.get(witnessKey)!;
+    if (this.#currentTick < witnessObject.nextClaimAt) return;
+    witnessObject.lastRequestAt = this.#currentTick;
+    witnessObject.nextClaimAt = this.#currentTick + this.options.electionTimeoutTicks;
     this.member.emit({ kind: "ask-witness", object: witnessKey, claim: half });
   }
 
-  /** Claims for the members that have granted a pre-vote, once a leader has had its time to claim first. */
+  /** Claims the witness for the members that have granted a pre-vote, but only after the leader has had time to claim it first. */
   claimAsCandidate(hasGranted: (member: MemberId) => boolean): void {
     const claim = this.neededClaim(hasGranted);
     if (claim === undefined) return;
     const { memberId, electionTimeoutTicks } = this.options;
-    // If two members of a half heard of their claim at the same time, they would split its votes.
+    // The claims are staggered: if two members of the same half had the claim confirmed at the same time, both would campaign and split the votes.
     const stagger = Math.max(0, claim.half.indexOf(memberId)) / claim.half.length;
-    if (this.#now - this.#leaderSeenAt >= this.#claimDelayTicks + stagger * electionTimeoutTicks)
+    if (this.#currentTick - this.#leaderSeenAt >= this.#claimDelayTicks + stagger * electionTimeoutTicks)
       this.claim(claim);
   }
 
   /**
-   * Records what the store has said about a witness object.
+   * Records the witness store's response about a witness object.
    *
    * @returns True if the response brings a claim that was not known.
    * @throws {InvariantError} The store has confirmed two halves, so both may have committed entries.
    */
   handleResponse(witnessKey: string, state: WitnessObjectState): boolean {
-    const tracked = this.#objects.get(witnessKey);
-    if (tracked === undefined) return false;
-    const confirmed = this.#claims.get(witnessKey);
-    // An object that names other members is not this set's.
-    tracked.state = state.kind === "claimed" && !isHalf(state.half, tracked.voters) ? "missing" : state.kind;
+    const witnessObject = this.#witnessObjects.get(witnessKey);
+    if (witnessObject === undefined) return false;
+    const confirmedHalf = this.#confirmedClaims.get(witnessKey);
+    // A claim that doesn't name half of this voter set belongs to some other set, so the object counts as missing.
+    witnessObject.state = state.kind === "claimed" && !isHalf(state.half, witnessObject.voters) ? "missing" : state.kind;
     if (state.kind === "unknown")
-      tracked.nextClaimAt = Math.min(
-        tracked.nextClaimAt,
-        this.#now + RETRY_TIMEOUTS * this.options.electionTimeoutTicks,
+      witnessObject.nextClaimAt = Math.min(
+        witnessObject.nextClaimAt,
+        this.#currentTick + CLAIM_RETRY_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks,
       );
-    // The response is late, or the store was restored from a backup. In that case the other half must not
-    // find the object open.
-    if (state.kind === "open" && confirmed !== undefined) this.claim({ object: witnessKey, half: confirmed });
-    if (state.kind !== "claimed" || tracked.state !== "claimed") return false;
-    const isSame = confirmed?.every((id) => state.half.includes(id)) ?? true;
-    invariant(isSame, "the witness confirms only one half", { object: witnessKey });
-    this.#claims.set(witnessKey, state.half);
-    return confirmed === undefined;
+    // The object is reported as open although a claim was confirmed: the response is late, or the witness store was restored from a backup. Claim again, so that the other half does not find the object open.
+    if (state.kind === "open" && confirmedHalf !== undefined) this.claim({ object: witnessKey, half: confirmedHalf });
+    if (state.kind !== "claimed" || witnessObject.state !== "claimed") return false;
+    const isSameHalf = confirmedHalf?.every((id) => state.half.includes(id)) ?? true;
+    invariant(isSameHalf, "the witness confirms only one half", { object: witnessKey });
+    this.#confirmedClaims.set(witnessKey, state.half);
+    return confirmedHalf === undefined;
   }
 
-  #countClaims(): void {
+  #updateRecentClaims(): void {
     const witnessKey = this.member.configuration.incomingObject;
-    if (witnessKey === undefined || !this.#claims.has(witnessKey)) return;
+    if (witnessKey === undefined || !this.#confirmedClaims.has(witnessKey)) return;
     const recent = this.#recentClaims;
-    const wasStable = this.#now - recent.at > RENEWAL_TIMEOUTS.max * this.options.electionTimeoutTicks;
+    const wasStable = this.#currentTick - recent.at > RENEWAL_ELECTION_TIMEOUTS.max * this.options.electionTimeoutTicks;
     this.#recentClaims = {
       count: wasStable ? 1 : recent.count + Number(witnessKey !== recent.object),
       object: witnessKey,
-      at: this.#now,
+      at: this.#currentTick,
     };
   }
 }

@@ -27,19 +27,19 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   if (!log.contains(previous)) {
     // Entries with a term above that of `previous` can't be in the leader's log before `previous`.
     const hint = log.lastWithTermAtMost(previous.index, previous.term);
-    const bounded = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
-    return { kind: "rejected", previous: previous.index, hint: bounded };
+    const clampedHint = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
+    return { kind: "rejected", previous: previous.index, hint: clampedHint };
   }
   assertChainMatches(member, previous.index, message.previousChain);
 
-  const firstNew = countExisting(member, message);
-  if (!hasValidChain(member, message, firstNew)) return { kind: "damaged" };
-  const first = entries[firstNew];
-  if (first !== undefined && first.index <= log.lastIndex) {
-    assertNoConflict(log, first, true);
-    member.truncateFrom(first.index, entries[firstNew - 1]?.chain ?? message.previousChain);
+  const firstNewPosition = countEntriesAlreadyInLog(member, message);
+  if (!hasValidChain(member, message, firstNewPosition)) return { kind: "damaged" };
+  const firstNewEntry = entries[firstNewPosition];
+  if (firstNewEntry !== undefined && firstNewEntry.index <= log.lastIndex) {
+    assertNoConflict(log, firstNewEntry, true);
+    member.truncateFrom(firstNewEntry.index, entries[firstNewPosition - 1]?.chain ?? message.previousChain);
   }
-  for (let position = firstNew; position < entries.length; position += 1) log.append(entries[position]!);
+  for (let position = firstNewPosition; position < entries.length; position += 1) log.append(entries[position]!);
 
   // Only the entries covered by this message are known to match the leader's log. Later entries may still
   // conflict.
@@ -50,7 +50,7 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
 }
 
 /** Counts the leading entries of the message that the log already has. */
-function countExisting(member: RaftMember, message: AppendMessage): number {
+function countEntriesAlreadyInLog(member: RaftMember, message: AppendMessage): number {
   let count = 0;
   for (const entry of message.entries) {
     if (entry.index !== message.previous.index + count + 1 || !member.log.contains(entry)) break;
@@ -63,17 +63,17 @@ function countExisting(member: RaftMember, message: AppendMessage): number {
 /** True if the entries from position `start` on have consecutive indexes and correct chain hashes. */
 function hasValidChain(member: RaftMember, message: AppendMessage, start: number): boolean {
   const { previous, entries } = message;
-  let before: Pick<Entry, "term" | "index" | "chain"> = entries[start - 1] ?? {
+  let previousEntry: Pick<Entry, "term" | "index" | "chain"> = entries[start - 1] ?? {
     term: previous.term,
     index: previous.index,
     chain: message.previousChain,
   };
   for (let position = start; position < entries.length; position += 1) {
     const entry = entries[position]!;
-    if (entry.index !== before.index + 1 || entry.term < before.term || entry.term > message.term)
+    if (entry.index !== previousEntry.index + 1 || entry.term < previousEntry.term || entry.term > message.term)
       return false;
-    if (member.chainHash(before.chain, entry) !== entry.chain) return false;
-    before = entry;
+    if (member.chainHash(previousEntry.chain, entry) !== entry.chain) return false;
+    previousEntry = entry;
   }
   return true;
 }
@@ -83,16 +83,16 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
  * only on disk.
  */
 function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
-  const own = member.log.chainAt(index);
-  // A member whose disk went back may have voted twice in one term.
-  if (own !== undefined && own !== chain && index <= member.log.commit)
-    throw new DivergedError(undefined, { index, own, received: chain });
+  const localChainHash = member.log.chainAt(index);
+  // Two leaders in one term are possible if a member's disk was restored to an older state, so that the member voted twice.
+  if (localChainHash !== undefined && localChainHash !== chain && index <= member.log.commit)
+    throw new DivergedError(undefined, { index, own: localChainHash, received: chain });
   invariant(
-    own === undefined || own === chain,
+    localChainHash === undefined || localChainHash === chain,
     "log matching: entries of one index and term have one history",
     {
       index,
-      own,
+      own: localChainHash,
       received: chain,
     },
   );

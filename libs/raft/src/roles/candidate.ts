@@ -21,20 +21,18 @@ export class CandidateRole implements RoleBehaviour {
   readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
-  /**
-   * True if the leader asked for this campaign: then members vote even though they still hear that leader.
-   */
+  /** True if this campaign is a leadership transfer. Members then grant votes even though they still hear from the old leader. */
   readonly #isTransfer: boolean;
   readonly #votes = new Map<MemberId, VoteValue>();
 
   constructor(
     role: "pre-candidate" | "candidate",
     member: RaftMember,
-    transfer: boolean,
+    isLeadershipTransfer: boolean,
     dependencies: { readonly transitions: Transitions },
   ) {
     this.role = role;
-    this.#isTransfer = transfer;
+    this.#isTransfer = isLeadershipTransfer;
     this.#member = member;
     this.#transitions = dependencies.transitions;
   }
@@ -55,12 +53,12 @@ export class CandidateRole implements RoleBehaviour {
           committed: log.settledCommitId,
         });
     }
-    // A pre-vote promises nothing. A real vote, also the candidate's own, counts only when it is durable.
+    // A pre-vote promises nothing, so it counts at once. A real vote, including the candidate's own, counts only when it is durable.
     if (this.role === "pre-candidate") this.#recordVote(id, true);
   }
 
   tick(): void {
-    this.#claimIfDue();
+    this.#claimWitnessIfDue();
     this.#member.timer.tick();
     if (!this.#member.timer.expired) return;
     if (this.#member.mayCampaign) this.#transitions.preCampaign();
@@ -92,7 +90,7 @@ export class CandidateRole implements RoleBehaviour {
           index: undefined,
         });
       default:
-        return; // a response to a former role
+        return; // a late response to a request that this member sent in an earlier role
     }
   }
 
@@ -120,7 +118,7 @@ export class CandidateRole implements RoleBehaviour {
   }
 
   claimConfirmed(): void {
-    this.#claimIfDue();
+    this.#claimWitnessIfDue();
     this.#tallyVotes();
   }
 
@@ -145,31 +143,22 @@ export class CandidateRole implements RoleBehaviour {
     this.#tallyVotes();
   }
 
-  /**
-   * Whether a pre-candidate goes on after refusals because it has a witness. The members that refuse may be
-   * unable to lead, and a claim can replace their votes.
-   */
-  get #mayNeedClaim(): boolean {
+  /** Whether a pre-candidate keeps campaigning after refusals, because the cluster has a witness. The members that refuse may be unable to lead, and claiming the witness can replace their votes. */
+  get #mayNeedWitnessClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
-  /**
-   * Whether a pre-candidate goes on because it got an unsure vote. That voter can't lead either, and a
-   * follower would drop the log tail that a slower voter sends.
-   */
-  get #mayNeedTail(): boolean {
+  /** Whether a pre-candidate keeps campaigning because a voter with lost log entries has voted "unsure". That voter can't lead either. A slower voter may still send missing log entries with its response, and as a follower this member would drop them. */
+  get #mayNeedLogTail(): boolean {
     return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
   }
 
-  #claimIfDue(): void {
-    if (this.#mayNeedClaim && this.#member.mayClaim)
+  #claimWitnessIfDue(): void {
+    if (this.#mayNeedWitnessClaim && this.#member.mayClaim)
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
-  /**
-   * Returns a voter's vote for the tally. An unsure vote is pending as long as further responses could make
-   * it count.
-   */
+  /** Returns a voter's vote for the tally. An "unsure" vote (from a voter that has lost log entries) is pending as long as further responses could make it count. */
   #voteOf(voter: MemberId): boolean | undefined {
     const vote = this.#votes.get(voter);
     if (vote !== "unsure") return vote;
@@ -187,7 +176,7 @@ export class CandidateRole implements RoleBehaviour {
     if (result === "won") {
       if (this.role === "candidate") this.#transitions.lead();
       else this.#transitions.campaign(false);
-    } else if (result === "lost" && !this.#mayNeedClaim && !this.#mayNeedTail) {
+    } else if (result === "lost" && !this.#mayNeedWitnessClaim && !this.#mayNeedLogTail) {
       this.#transitions.follow(this.#member.term, undefined);
     }
   }

@@ -18,14 +18,11 @@ export class FollowerRole implements RoleBehaviour {
   readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
-  readonly #reads: ForwardedReads;
+  readonly #forwardedReads: ForwardedReads;
   readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
-  /**
-   * For how many more ticks a `timeout-now` waits until this member may campaign. After that, the leader has
-   * given up its transfer.
-   */
+  /** The remaining ticks during which a received `timeout-now` stays valid, while this member can't campaign yet. After that time, the leader has given up its transfer. */
   #timeoutNowTicksLeft = 0;
 
   constructor(
@@ -44,7 +41,7 @@ export class FollowerRole implements RoleBehaviour {
     this.#onCorruption = dependencies.onCorruption;
     const { pendingReadsMax, electionTimeoutTicks } = member.options;
     const limits = { pendingMax: pendingReadsMax, timeoutTicks: electionTimeoutTicks };
-    this.#reads = new ForwardedReads(limits, { nextId: () => member.nextRequestId() });
+    this.#forwardedReads = new ForwardedReads(limits, { nextId: () => member.nextRequestId() });
   }
 
   get leader(): MemberId | undefined {
@@ -52,7 +49,7 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   get pendingReads(): number {
-    return this.#reads.pending;
+    return this.#forwardedReads.pending;
   }
 
   enter(): void {
@@ -63,9 +60,9 @@ export class FollowerRole implements RoleBehaviour {
     const { timer } = this.#member;
     timer.tick();
     if (this.#timeoutNowTicksLeft > 0) this.#timeoutNowTicksLeft -= 1;
-    this.#member.failReads(this.#reads.tick(), "no-leader");
-    const isDue = timer.expired || this.#member.witness.isClaimDue;
-    if (isDue && this.#member.mayCampaign) return this.#transitions.preCampaign();
+    this.#member.failReads(this.#forwardedReads.tick(), "no-leader");
+    const isCampaignDue = timer.expired || this.#member.witness.isClaimDue;
+    if (isCampaignDue && this.#member.mayCampaign) return this.#transitions.preCampaign();
     if (!timer.expired) return;
     timer.restart();
     // A learner or a removed member doesn't campaign. It must still forget a leader that is gone, because
@@ -76,9 +73,9 @@ export class FollowerRole implements RoleBehaviour {
   receive(from: MemberId, message: Message): void {
     switch (message.kind) {
       case "append":
-        return this.#append(from, message);
+        return this.#onAppend(from, message);
       case "heartbeat":
-        return this.#heartbeat(from, message);
+        return this.#onHeartbeat(from, message);
       case "install-snapshot":
         return this.#onSnapshotOffer(from, message);
       case "read-index":
@@ -91,9 +88,9 @@ export class FollowerRole implements RoleBehaviour {
       case "read-index-response":
         return this.#onReadIndexResponse(message.id, message.index);
       case "timeout-now":
-        return this.#timeoutNow();
+        return this.#onTimeoutNow();
       default:
-        return; // a response to a former role
+        return; // a late response to a request that this member sent in an earlier role
     }
   }
 
@@ -107,7 +104,7 @@ export class FollowerRole implements RoleBehaviour {
 
   read(id: number): void {
     if (this.#leader === undefined || this.#member.repair.active) this.#member.failReads([id], "no-leader");
-    else if (!this.#reads.add(id)) this.#member.failReads([id], "overloaded");
+    else if (!this.#forwardedReads.add(id)) this.#member.failReads([id], "overloaded");
   }
 
   persisted(): void {}
@@ -128,25 +125,25 @@ export class FollowerRole implements RoleBehaviour {
 
   /** Tells the current leader that it can send entries again. */
   snapshotInstalled(index: LogIndex): void {
-    if (this.#leader !== undefined) this.#accept(this.#leader, 0, index);
+    if (this.#leader !== undefined) this.#acknowledgeAppend(this.#leader, 0, index);
   }
 
   flush(): void {
     if (this.#leader === undefined) return;
-    const id = this.#reads.begin();
+    const id = this.#forwardedReads.begin();
     if (id !== undefined)
       this.#member.send(this.#leader, { kind: "read-index", term: this.#member.term, id });
   }
 
   leave(): void {
-    this.#member.failReads(this.#reads.drain(), "leader-changed");
+    this.#member.failReads(this.#forwardedReads.drain(), "leader-changed");
   }
 
-  #append(from: MemberId, message: AppendMessage): void {
+  #onAppend(from: MemberId, message: AppendMessage): void {
     this.#onLeaderMessage(from);
     const outcome = appendEntries(this.#member, message);
     if (outcome.kind === "damaged") return this.#onCorruption();
-    if (outcome.kind === "accepted") return this.#accept(from, message.round, outcome.match);
+    if (outcome.kind === "accepted") return this.#acknowledgeAppend(from, message.round, outcome.match);
     const { term } = this.#member;
     this.#member.send(from, { kind: "append-response", term, round: message.round, outcome });
   }
@@ -154,17 +151,17 @@ export class FollowerRole implements RoleBehaviour {
   #onSnapshotOffer(from: MemberId, message: InstallSnapshotMessage): void {
     this.#onLeaderMessage(from);
     const match = this.#incomingSnapshot.handleOffer(from, message);
-    if (match !== undefined) this.#accept(from, message.round, match);
+    if (match !== undefined) this.#acknowledgeAppend(from, message.round, match);
   }
 
-  #accept(leader: MemberId, round: number, match: LogIndex): void {
+  #acknowledgeAppend(leader: MemberId, round: number, match: LogIndex): void {
     const { term } = this.#member;
     this.#member.advanceLeaderMatch(match);
     const outcome = { kind: "accepted", match } as const;
     this.#member.sendWhenDurable(leader, { kind: "append-response", term, round, outcome }, match);
   }
 
-  #heartbeat(from: MemberId, message: Heartbeat): void {
+  #onHeartbeat(from: MemberId, message: Heartbeat): void {
     this.#onLeaderMessage(from);
     const { log, term, repair, leaderMatch } = this.#member;
     // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or
@@ -172,19 +169,15 @@ export class FollowerRole implements RoleBehaviour {
     const lost = { term, index: message.commit };
     if (lost.index > log.lastIndex && repair.recordLoss(lost))
       this.#member.emit({ kind: "loss-noticed", lost });
-    // After a restart, entries that were acknowledged before may be gone, with older ones in their place. So
-    // only entries known to match since the start are committed.
+    // After a restart, entries that this member had acknowledged may be gone, with older entries in their place. So commit only the entries that were matched against the leader's log since the restart.
     const commit = Math.min(message.commit, leaderMatch) as LogIndex;
     if (commit > log.commit) log.commitTo(commit);
     const needsSnapshot = this.#incomingSnapshot.isNeeded;
     this.#member.send(from, { kind: "heartbeat-response", term, round: message.round, needsSnapshot });
   }
 
-  /**
-   * A leader that removes itself sends this after it has applied the removal. This member may still have to
-   * apply it, and then campaigns. It does not wait for a snapshot, which would take too long.
-   */
-  #timeoutNow(): void {
+  /** Handles `timeout-now` by campaigning. A leader that removes itself sends this message after it has applied the removal. If this member has not applied the removal yet, it campaigns as soon as it has. It does not wait for a snapshot, which would take too long. */
+  #onTimeoutNow(): void {
     if (this.#member.mayCampaign) return this.#transitions.campaign(true);
     this.#timeoutNowTicksLeft = this.#member.mayLead ? this.#member.options.electionTimeoutTicks : 0;
   }
@@ -200,7 +193,7 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   #onReadIndexResponse(id: number, index: LogIndex | undefined): void {
-    const ids = this.#reads.completeBatch(id);
+    const ids = this.#forwardedReads.completeBatch(id);
     if (ids.length === 0) return;
     if (index === undefined) this.#member.failReads(ids, "leader-changed");
     else this.#member.emit({ kind: "read-ready", ids, index });

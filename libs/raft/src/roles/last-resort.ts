@@ -25,59 +25,51 @@ import type { AppendMessage } from "../message";
 import type { Configuration, EntryId, LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
 
-/**
- * After how many leaderless election timeouts an election counts as stuck. By then each voter that can win in
- * the usual way has tried.
- */
-const STUCK_TIMEOUTS = 3;
+/** After how many election timeouts without a leader an election counts as stuck. By then, every voter that could win by Raft's normal rules has campaigned. */
+const STUCK_ELECTION_TIMEOUTS = 3;
 
-function isStuck({ leaderlessTicks, options }: RaftMember): boolean {
-  return leaderlessTicks >= STUCK_TIMEOUTS * options.electionTimeoutTicks;
+function isElectionStuck({ leaderlessTicks, options }: RaftMember): boolean {
+  return leaderlessTicks >= STUCK_ELECTION_TIMEOUTS * options.electionTimeoutTicks;
 }
 
-/** Returns the entries for a candidate whose log ends with `last`, if this member has more and can't lead. */
+/** Returns the log entries that a candidate lacks, if the election is stuck and this member has a longer log but can't lead. `last` is the candidate's last entry. */
 export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMessage | undefined {
   const { log, term, options } = member;
-  if (!isStuck(member) || member.mayCampaign || last.index >= log.durable || !log.contains(last))
+  if (!isElectionStuck(member) || member.mayCampaign || last.index >= log.durable || !log.contains(last))
     return undefined;
   const previousChain = log.chainAt(last.index);
-  // What is not in memory is fetched for the candidate's next attempt.
+  // An entry that is not in memory is fetched from the log store, ready for the candidate's next attempt.
   if (previousChain === undefined) return void log.request(last.index);
-  // Only durable entries are sure to be stored with the commit of the change before them. The candidate needs
-  // that to know the voters.
+  // Send only durable entries. Only for these is it certain that the commit of the preceding membership change was stored too. The candidate needs that commit index to know the current voters.
   const entries = log.entries((last.index + 1) as LogIndex, log.durable, options.appendBytesMax);
   if (entries === undefined) return undefined;
   const commit = log.settledCommit;
   return { kind: "append", term, round: 0, previous: last, previousChain, entries, commit };
 }
 
-/** Appends a voter's tail, if the log still ends where the tail begins. */
+/** Appends the missing entries that a voter has sent to this candidate, if the candidate's log still ends right before them. */
 export function appendLogTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
-  // A member that is blocked at an entry can't apply a further change of the voters. With it in its log, it
-  // might never campaign again.
-  const end = readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
-  appendEntries(member, end < 0 ? tail : { ...tail, entries: tail.entries.slice(0, end) });
+  // A member whose applying is paused can't apply another membership change. With such an entry in its log, it might never be allowed to campaign again. So stop before the first configuration entry.
+  const firstConfigurationPosition = readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
+  appendEntries(member, firstConfigurationPosition < 0 ? tail : { ...tail, entries: tail.entries.slice(0, firstConfigurationPosition) });
 }
 
-/**
- * True if nothing speaks against a candidate whose log ends with `last`, except entries that this member has
- * lost.
- */
+/** True if this member's only reason to refuse a candidate is that the candidate may lack entries which this member has lost. `last` is the candidate's last entry. */
 export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
   const { log, repair } = member;
-  return isStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);
+  return isElectionStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);
 }
 
 /**
- * True if a candidate may count unsure votes.
+ * True if a candidate may count "unsure" votes, which come from voters that have lost log entries.
  *
- * @param vouches Whether a voter has granted its vote in full.
+ * @param hasGrantedVote Whether a voter has granted a normal vote.
  */
 export function mayCountUnsureVotes(
   configuration: Configuration,
-  vouches: (voter: MemberId) => boolean,
+  hasGrantedVote: (voter: MemberId) => boolean,
 ): boolean {
-  return isJoint(configuration) && intersectsEveryQuorum(configuration, vouches);
+  return isJoint(configuration) && intersectsEveryQuorum(configuration, hasGrantedVote);
 }

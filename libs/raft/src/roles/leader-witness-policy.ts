@@ -5,46 +5,31 @@ import { STOP_TIMEOUTS } from "../member/witness";
 import type { WitnessStatus } from "../status";
 import type { LogIndex, MemberId } from "../types";
 
-/**
- * How long a responsive voter may take to store an entry before the leader claims the witness without it, in
- * election timeouts.
- */
-const STORE_TIMEOUTS = 3;
-/**
- * How long check-quorum waits for the response to a claim, in election timeouts. A leader without a quorum
- * commits nothing, so it may stay.
- */
-const RESPONSE_TIMEOUTS = 1;
+/** How many election timeouts a responsive voter may take to persist an entry. After that, the leader claims the witness for the voters that keep up. */
+const PERSIST_ELECTION_TIMEOUTS_MAX = 3;
+/** How many election timeouts check-quorum waits for the response to a witness claim. The wait is safe, because a leader without a quorum commits nothing. */
+const CLAIM_RESPONSE_ELECTION_TIMEOUTS = 1;
 
 export interface LeaderWitnessPolicyDependencies {
   readonly member: RaftMember;
-  /** The last entry that another voter holds durably. 0 if that is not known, or if it needs a snapshot. */
+  /** Returns another voter's match index. Returns 0 if that index is not known, or if the voter needs a snapshot. */
   readonly matchOf: (voter: MemberId) => LogIndex;
-  /** Whether another voter has answered a round of the last election timeout. */
+  /** Whether another voter has responded to a heartbeat round that was sent within the last election timeout. */
   readonly isResponsive: (voter: MemberId) => boolean;
 }
 
-/**
- * Decides for a leader when it claims a witness object, when it needs a new one, and when a change of the
- * objects is finished.
- */
+/** Decides when a leader claims a witness object, when the object must be replaced by a fresh one, and when such a replacement is finished. */
 export class LeaderWitnessPolicy {
   /** The last index of the log at each recent tick, the newest first. */
-  readonly #lastIndexes: LogIndex[] = [];
+  readonly #lastIndexHistory: LogIndex[] = [];
   readonly #stoppingUntil = new Map<MemberId, number>();
-  #now = 0;
+  #currentTick = 0;
   #ticksWithoutQuorum = 0;
   #isClaiming = false;
-  #ticksKeptUp = 0;
-  /**
-   * Since when nothing is known of the log of a voter, because it is new, has restarted, or needs a snapshot.
-   */
-  readonly #unknownSince = new Map<MemberId, number>();
-  /**
-   * The index of a barrier: an empty entry that this leader has appended after it applied the current voters.
-   * Any append with this entry says that their change is committed, and a follower stores that together with
-   * the entry.
-   */
+  #ticksMajorityKeptUp = 0;
+  /** For each voter whose match index is unknown, the tick since which it has been unknown. Such a voter is new, has restarted, or needs a snapshot. */
+  readonly #matchUnknownSince = new Map<MemberId, number>();
+  /** The index of the barrier entry: an empty entry that this leader appended after it applied the current configuration. Every append with that entry carries a commit index that covers the configuration change. So a follower that has stored the barrier has also stored that commit index. */
   #barrierIndex: LogIndex | undefined;
 
   constructor(private readonly dependencies: LeaderWitnessPolicyDependencies) {
@@ -61,12 +46,9 @@ export class LeaderWitnessPolicy {
     return this.#barrierIndex === undefined && !isJoint(this.dependencies.member.configuration);
   }
 
-  /**
-   * True if the leader may stay without a quorum. Meanwhile it commits nothing and confirms no read, but a
-   * claim needs no election.
-   */
+  /** True if the leader need not step down yet although it has no quorum, because it waits for the response to a witness claim. Meanwhile it commits nothing and confirms no read. If the claim succeeds, no election is needed. */
   get awaitsClaim(): boolean {
-    return this.#isClaiming && this.#ticksWithoutQuorum <= this.#toTicks(RESPONSE_TIMEOUTS);
+    return this.#isClaiming && this.#ticksWithoutQuorum <= this.#toTicks(CLAIM_RESPONSE_ELECTION_TIMEOUTS);
   }
 
   get status(): WitnessStatus {
@@ -77,11 +59,11 @@ export class LeaderWitnessPolicy {
     return {
       object: objectState,
       claims: new Map(witness.claims),
-      stopping: [...this.#stoppingUntil].flatMap(([member, until]) => (this.#now < until ? member : [])),
+      stopping: [...this.#stoppingUntil].flatMap(([member, until]) => (this.#currentTick < until ? member : [])),
       isChangeFinished:
         barrierIndex !== undefined && incoming.every((voter) => this.#durableIndexOf(voter) >= barrierIndex),
       isRenewalDue:
-        !isJoint(configuration) && (objectState === "missing" || this.#ticksKeptUp >= witness.renewalTicks),
+        !isJoint(configuration) && (objectState === "missing" || this.#ticksMajorityKeptUp >= witness.renewalTicks),
     };
   }
 
@@ -89,18 +71,15 @@ export class LeaderWitnessPolicy {
     this.#barrierIndex = index;
   }
 
-  /**
-   * Starts over when a joint configuration is applied. A leader applies each change before the next, so it
-   * sees every joint configuration.
-   */
+  /** Resets the barrier and the renewal timer when a joint configuration is applied. A leader applies each change before it proposes the next, so it sees every joint configuration. */
   reconfigured(): void {
     if (!isJoint(this.dependencies.member.configuration)) return;
     this.#barrierIndex = undefined;
-    this.#ticksKeptUp = 0;
+    this.#ticksMajorityKeptUp = 0;
   }
 
   markStopping(member: MemberId): void {
-    this.#stoppingUntil.set(member, this.#now + this.#toTicks(STOP_TIMEOUTS));
+    this.#stoppingUntil.set(member, this.#currentTick + this.#toTicks(STOP_TIMEOUTS));
     this.claimIfNeeded();
   }
 
@@ -110,28 +89,25 @@ export class LeaderWitnessPolicy {
 
   tick(hasQuorum: boolean): void {
     const { log, witness, configuration } = this.dependencies.member;
-    this.#now += 1;
+    this.#currentTick += 1;
     this.#ticksWithoutQuorum = hasQuorum ? 0 : this.#ticksWithoutQuorum + 1;
-    this.#lastIndexes.unshift(log.lastIndex);
-    if (this.#lastIndexes.length > this.#toTicks(STORE_TIMEOUTS) + 1) this.#lastIndexes.pop();
+    this.#lastIndexHistory.unshift(log.lastIndex);
+    if (this.#lastIndexHistory.length > this.#toTicks(PERSIST_ELECTION_TIMEOUTS_MAX) + 1) this.#lastIndexHistory.pop();
     for (const voter of votersOf(configuration)) {
-      if (this.#durableIndexOf(voter) > 0) this.#unknownSince.delete(voter);
-      else if (!this.#unknownSince.has(voter)) this.#unknownSince.set(voter, this.#now);
+      if (this.#durableIndexOf(voter) > 0) this.#matchUnknownSince.delete(voter);
+      else if (!this.#matchUnknownSince.has(voter)) this.#matchUnknownSince.set(voter, this.#currentTick);
     }
     witness.leaderSeen();
     this.claimIfNeeded();
     this.#countTowardsRenewal();
   }
 
-  /**
-   * Claims the witness if the voters that keep up are only a half. A leader that is stopping, or can't store
-   * or apply entries, leaves the claim to the other half.
-   */
+  /** Claims the witness if only half of the voters keep up with the log. A leader that is stopping, or can't store or apply entries, lets the other half claim the witness. */
   claimIfNeeded(): void {
     const { id, witness, readAhead } = this.dependencies.member;
     const canServe = readAhead === undefined && !witness.isStopping && this.#keepsUp(id, 1);
     const claim = canServe
-      ? witness.neededClaim((voter) => this.#keepsUp(voter, STORE_TIMEOUTS) || this.#isNew(voter))
+      ? witness.neededClaim((voter) => this.#keepsUp(voter, PERSIST_ELECTION_TIMEOUTS_MAX) || this.#isAwaitingFirstMatch(voter))
       : undefined;
     this.#isClaiming = claim !== undefined;
     if (claim !== undefined) witness.claim(claim);
@@ -141,29 +117,29 @@ export class LeaderWitnessPolicy {
     const { configuration, witness } = this.dependencies.member;
     const { incoming, incomingObject: witnessKey } = configuration;
     if (witnessKey === undefined || !witness.claims.has(witnessKey)) return;
-    this.#ticksKeptUp = includesMajority(incoming, (voter) => this.#keepsUp(voter, 1))
-      ? this.#ticksKeptUp + 1
+    this.#ticksMajorityKeptUp = includesMajority(incoming, (voter) => this.#keepsUp(voter, 1))
+      ? this.#ticksMajorityKeptUp + 1
       : 0;
   }
 
   /** Whether a voter responds, and has had no time yet to report what its log holds. */
-  #isNew(voter: MemberId): boolean {
-    const since = this.#unknownSince.get(voter) ?? this.#now;
+  #isAwaitingFirstMatch(voter: MemberId): boolean {
+    const matchUnknownSince = this.#matchUnknownSince.get(voter) ?? this.#currentTick;
     return (
-      this.#isPresent(voter) && this.#durableIndexOf(voter) === 0 && this.#now - since < this.#toTicks(1)
+      this.#isAvailable(voter) && this.#durableIndexOf(voter) === 0 && this.#currentTick - matchUnknownSince < this.#toTicks(1)
     );
   }
 
-  #isPresent(voter: MemberId): boolean {
+  #isAvailable(voter: MemberId): boolean {
     const { member, isResponsive } = this.dependencies;
-    return voter === member.id || (isResponsive(voter) && this.#now >= (this.#stoppingUntil.get(voter) ?? 0));
+    return voter === member.id || (isResponsive(voter) && this.#currentTick >= (this.#stoppingUntil.get(voter) ?? 0));
   }
 
-  /** Whether a voter responds, and has stored all entries that are so many election timeouts old. */
-  #keepsUp(voter: MemberId, timeouts: number): boolean {
+  /** Whether a voter responds, and has stored all entries that are older than `electionTimeouts` election timeouts. */
+  #keepsUp(voter: MemberId, electionTimeouts: number): boolean {
     return (
-      this.#isPresent(voter) &&
-      this.#durableIndexOf(voter) >= (this.#lastIndexes[this.#toTicks(timeouts)] ?? 0)
+      this.#isAvailable(voter) &&
+      this.#durableIndexOf(voter) >= (this.#lastIndexHistory[this.#toTicks(electionTimeouts)] ?? 0)
     );
   }
 
@@ -172,7 +148,7 @@ export class LeaderWitnessPolicy {
     return voter === member.id ? member.log.durable : matchOf(voter);
   }
 
-  #toTicks(timeouts: number): number {
-    return timeouts * this.dependencies.member.options.electionTimeoutTicks;
+  #toTicks(electionTimeouts: number): number {
+    return electionTimeouts * this.dependencies.member.options.electionTimeoutTicks;
   }
 }

@@ -40,7 +40,7 @@ import { LeaderWitnessPolicy } from "./leader-witness-policy";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
-/** After so many ticks without a commit, the majority may need a voter that lags. */
+/** After this many ticks without a commit, replication counts as stalled. The quorum may then depend on a lagging voter, so entries are resent to that voter at once. */
 const STALLED_TICKS = 3;
 
 /** The behaviour of a member during one term in which it leads. */
@@ -50,10 +50,10 @@ export class LeaderRole implements RoleBehaviour {
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   readonly #tracker: Tracker;
-  readonly #reads: ReadIndexQueue;
-  readonly #rounds: Rounds;
-  readonly #snapshots: OutgoingSnapshots;
-  #tick = 0;
+  readonly #readIndexQueue: ReadIndexQueue;
+  readonly #heartbeatRounds: Rounds;
+  readonly #outgoingSnapshots: OutgoingSnapshots;
+  #currentTick = 0;
   #ticksSinceHeartbeat = 0;
   /** The ticks for which entries have been waiting for a majority. */
   #ticksWithoutCommit = 0;
@@ -74,11 +74,11 @@ export class LeaderRole implements RoleBehaviour {
       bytesMax: options.inflightBytesMax,
       pacedBytesMin: options.pacedBytesMin,
     };
-    const next = (log.lastIndex + 1) as LogIndex;
-    this.#tracker = new Tracker(member.id, configuration, limits, next, member.witness.claims);
-    this.#reads = new ReadIndexQueue(options.pendingReadsMax);
-    this.#rounds = new Rounds(this.#tick);
-    this.#snapshots = new OutgoingSnapshots({ member });
+    const nextIndex = (log.lastIndex + 1) as LogIndex;
+    this.#tracker = new Tracker(member.id, configuration, limits, nextIndex, member.witness.claims);
+    this.#readIndexQueue = new ReadIndexQueue(options.pendingReadsMax);
+    this.#heartbeatRounds = new Rounds(this.#currentTick);
+    this.#outgoingSnapshots = new OutgoingSnapshots({ member });
     this.#ensureWitnessPolicy();
   }
 
@@ -91,7 +91,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   get pendingReads(): number {
-    return this.#reads.pending;
+    return this.#readIndexQueue.pending;
   }
 
   get peers(): PeerStatus[] {
@@ -102,7 +102,7 @@ export class LeaderRole implements RoleBehaviour {
       next: progress.next,
       paused: !ready,
       inflight: progress.state === "replicate" ? progress.inflights.count : Number(!ready),
-      active: this.#rounds.sentSince(ackedRound, this.#quorumWindowStart),
+      active: this.#heartbeatRounds.sentSince(ackedRound, this.#quorumWindowStart),
     }));
   }
 
@@ -115,10 +115,10 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   tick(): void {
-    this.#tick += 1;
-    this.#tracker.tick(this.#tick);
+    this.#currentTick += 1;
+    this.#tracker.tick(this.#currentTick);
     if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
-    const hasQuorum = this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#quorumWindowStart);
+    const hasQuorum = this.#heartbeatRounds.sentSince(this.#tracker.quorumActiveRound(), this.#quorumWindowStart);
     this.witnessPolicy?.tick(hasQuorum);
     if (!hasQuorum && this.witnessPolicy?.awaitsClaim !== true) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
@@ -140,7 +140,7 @@ export class LeaderRole implements RoleBehaviour {
         this.#tracker.peer(from)?.onHeartbeatResponse(this.#member.log.lastIndex);
         return this.#onRoundResponse(from, message.round);
       case "read-index":
-        if (!this.#reads.addPeer({ member: from, id: message.id }))
+        if (!this.#readIndexQueue.addPeer({ member: from, id: message.id }))
           this.#respondToRead(from, message.id, undefined);
         return;
       default:
@@ -177,12 +177,12 @@ export class LeaderRole implements RoleBehaviour {
    * resigns. Its followers already know that the change is committed, because they are told before the leader
    * applies it.
    */
-  reconfigured(from: Configuration): void {
+  reconfigured(previousConfiguration: Configuration): void {
     const { configuration, log, transfer, options } = this.#member;
-    invariant(isSafeStep(from, configuration), "majorities of successive configurations overlap");
-    const next = (log.lastIndex + 1) as LogIndex;
-    const leaveAt = this.#tick + options.electionTimeoutTicks;
-    this.#tracker.reconfigure(configuration, next, this.#rounds.current, leaveAt);
+    invariant(isSafeStep(previousConfiguration, configuration), "majorities of successive configurations overlap");
+    const nextIndex = (log.lastIndex + 1) as LogIndex;
+    const dropRemovedPeersAt = this.#currentTick + options.electionTimeoutTicks;
+    this.#tracker.reconfigure(configuration, nextIndex, this.#heartbeatRounds.current, dropRemovedPeersAt);
     this.#ensureWitnessPolicy();
     this.witnessPolicy?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
@@ -198,7 +198,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   read(id: number): void {
-    if (!this.#reads.addLocal(id)) this.#member.failReads([id], "overloaded");
+    if (!this.#readIndexQueue.addLocal(id)) this.#member.failReads([id], "overloaded");
   }
 
   persisted(): void {
@@ -214,9 +214,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#tracker.peer(member)?.restarted((this.#member.log.lastIndex + 1) as LogIndex);
   }
 
-  /**
-   * Sends one round for the heartbeat and all new reads, and one append per follower with all new entries.
-   */
+  /** Sends the messages for all inputs of this turn: one heartbeat round, which also confirms all new reads, and one append per follower with all new entries. */
   flush(): void {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
@@ -227,24 +225,24 @@ export class LeaderRole implements RoleBehaviour {
       this.#member.transfer.to === undefined
     )
       this.witnessPolicy.barrierAppended(this.#append("empty", EMPTY_BYTES).index);
-    const startsReadRound = this.#established && this.#reads.needsRound;
+    const startsReadRound = this.#established && this.#readIndexQueue.needsRound;
     if (startsReadRound || this.#heartbeatDue) {
-      const round = this.#rounds.begin(this.#tick);
-      if (startsReadRound) this.#reads.begin(round, this.#member.log.commit);
+      const round = this.#heartbeatRounds.begin(this.#currentTick);
+      if (startsReadRound) this.#readIndexQueue.begin(round, this.#member.log.commit);
       this.#sendHeartbeats(round);
     }
-    for (const [to, peer] of this.#tracker.peers) replicate(this.#member, to, peer, this.#rounds.current);
-    this.#snapshots.flush(this.#tracker.members, this.#rounds.current);
+    for (const [to, peer] of this.#tracker.peers) replicate(this.#member, to, peer, this.#heartbeatRounds.current);
+    this.#outgoingSnapshots.flush(this.#tracker.members, this.#heartbeatRounds.current);
     this.#askTargetToCampaign();
     this.#confirmReads(); // a leader that is the only voter needs no responses
   }
 
   leave(): void {
-    const { local, peers } = this.#reads.drain();
+    const { local, peers } = this.#readIndexQueue.drain();
     this.#member.failReads(local, "leader-changed");
     for (const read of peers) this.#respondToRead(read.member, read.id, undefined);
     this.#member.log.forgetFetched();
-    this.#snapshots.leave();
+    this.#outgoingSnapshots.leave();
   }
 
   snapshotOpened(to: MemberId, transfer: number, view: StateView): void {
@@ -252,7 +250,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   snapshotClosed(to: MemberId, transfer: number): void {
-    this.#snapshots.closed(to, transfer);
+    this.#outgoingSnapshots.closed(to, transfer);
     const peer = this.#tracker.peer(to);
     if (peer?.progress.state === "snapshot" && peer.progress.transfer === transfer)
       peer.snapshotClosed(this.#member.nextRequestId());
@@ -267,11 +265,11 @@ export class LeaderRole implements RoleBehaviour {
   get logRetention(): LogRetention {
     let retention: LogRetention = { index: this.#member.log.durable, isForSnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
-      if (!this.#rounds.sentSince(peer.ackedRound, this.#quorumWindowStart)) continue;
-      const needed = retentionForPeer(peer);
+      if (!this.#heartbeatRounds.sentSince(peer.ackedRound, this.#quorumWindowStart)) continue;
+      const peerRetention = retentionForPeer(peer);
       retention = {
-        index: Math.min(retention.index, needed.index) as LogIndex,
-        isForSnapshot: retention.isForSnapshot || needed.isForSnapshot,
+        index: Math.min(retention.index, peerRetention.index) as LogIndex,
+        isForSnapshot: retention.isForSnapshot || peerRetention.isForSnapshot,
       };
     }
     return retention;
@@ -286,17 +284,16 @@ export class LeaderRole implements RoleBehaviour {
         return state === "snapshot" ? (0 as LogIndex) : match;
       },
       isResponsive: (voter) =>
-        this.#rounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#quorumWindowStart),
+        this.#heartbeatRounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#quorumWindowStart),
     });
   }
 
-  /** The member's state is corrupt, so it needs a snapshot, even if its log is complete. */
+  /** Starts sending a snapshot to a follower that has asked for one. The follower's state is corrupt, so it needs the snapshot even if its log is complete. */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
-    // Every snapshot is at this index or later. So the acknowledgement of any snapshot ends the state
-    // "snapshot".
-    const next = Math.max(log.compacted.index, 1) as LogIndex;
-    this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), next);
+    // Every snapshot is at the compacted index or later. So with this `nextIndex`, the acknowledgement of any snapshot takes the peer out of the progress state "snapshot".
+    const nextIndex = Math.max(log.compacted.index, 1) as LogIndex;
+    this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), nextIndex);
   }
 
   #append(type: EntryType, data: Uint8Array): Entry {
@@ -320,7 +317,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   get #quorumWindowStart(): number {
-    return this.#tick - this.#member.options.electionTimeoutTicks;
+    return this.#currentTick - this.#member.options.electionTimeoutTicks;
   }
 
   /**
@@ -340,8 +337,7 @@ export class LeaderRole implements RoleBehaviour {
       if (!this.#established) return "not-established";
       if (!this.#mayReconfigure || isJoint(configuration)) return "configuration-pending";
     }
-    // This leader is about to resign. If it appended more, the successor that it names might lack those
-    // entries and lose the election.
+    // This leader is being removed and is about to resign. If it appended more entries, the voter that it hands over to might lack them and lose the election.
     if (!configuration.incoming.includes(this.#member.id)) return "transferring";
     // A command larger than the limit is accepted if nothing else is uncommitted. Otherwise it would never be
     // accepted.
@@ -358,11 +354,11 @@ export class LeaderRole implements RoleBehaviour {
     this.#timeoutNowDue = false;
   }
 
-  /** Steps down and asks the best voter to campaign at once, without waiting for an election timeout. */
+  /** Steps down, and asks the voter with the longest matching log to campaign at once, without waiting for an election timeout. */
   #resign(): void {
     const { term } = this.#member;
-    const successor = this.#tracker.mostCaughtUpVoter();
-    if (successor !== undefined) this.#member.send(successor, { kind: "timeout-now", term });
+    const nextLeader = this.#tracker.mostCaughtUpVoter();
+    if (nextLeader !== undefined) this.#member.send(nextLeader, { kind: "timeout-now", term });
     this.#transitions.follow(term, undefined);
   }
 
@@ -383,15 +379,15 @@ export class LeaderRole implements RoleBehaviour {
       // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is
       // taken as it is.
       const isCompacted = hint.index < log.compacted.index;
-      const couldMatch = isCompacted ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
-      const isNeeded = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
-      peer.rejected(outcome.previous, couldMatch, isNeeded || this.#member.transfer.to === from);
+      const lastPossibleMatch = isCompacted ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
+      const isNeededForCommit = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
+      peer.rejected(outcome.previous, lastPossibleMatch, isNeededForCommit || this.#member.transfer.to === from);
     }
     this.#onRoundResponse(from, message.round);
   }
 
   #onRoundResponse(from: MemberId, round: number): void {
-    invariant(round <= this.#rounds.current, "only rounds that were sent are answered", { from, round });
+    invariant(round <= this.#heartbeatRounds.current, "only rounds that were sent are answered", { from, round });
     this.#tracker.peer(from)?.recordRoundAck(round);
     this.#confirmReads();
   }
@@ -413,8 +409,8 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   #confirmReads(): void {
-    if (this.#reads.pending === 0) return;
-    const confirmed = this.#reads.confirm(this.#tracker.quorumRound());
+    if (this.#readIndexQueue.pending === 0) return;
+    const confirmed = this.#readIndexQueue.confirm(this.#tracker.quorumRound());
     if (confirmed === undefined) return;
     const { index, reads } = confirmed;
     if (reads.local.length > 0) this.#member.emit({ kind: "read-ready", ids: reads.local, index });

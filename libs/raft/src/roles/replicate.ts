@@ -4,10 +4,9 @@ import type { Peer } from "../tracker/peer";
 import type { Entry, LogIndex, MemberId } from "../types";
 import type { RaftMember } from "../member/member";
 
-/** Sends a peer what it may get now: new entries within its window, a new commit index, or a probe. */
+/** Sends a peer whatever is due now: new entries as far as its flow-control window allows, a new commit index, or a probe. */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
-  // The voters that have made the last commit are a majority. They are not paced, so a wrong estimate doesn't
-  // slow writes.
+  // Only learners and lagging voters are limited by the congestion window. The voters that have reached the commit index are a quorum. They are exempt, so that a wrong bandwidth estimate doesn't slow writes.
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;
@@ -30,14 +29,14 @@ function sendAppend(
   withEntries: boolean,
 ): boolean {
   const { log, options, term } = member;
-  const previous = (peer.next - 1) as LogIndex;
-  if (previous < log.compacted.index) {
+  const previousIndex = (peer.next - 1) as LogIndex;
+  if (previousIndex < log.compacted.index) {
     peer.needSnapshot(member.nextRequestId(), peer.next);
     return false;
   }
-  const previousChain = log.chainAt(previous);
+  const previousChain = log.chainAt(previousIndex);
   if (previousChain === undefined) {
-    log.request(previous);
+    log.request(previousIndex);
     return false;
   }
   const bytesMax = Math.min(options.appendBytesMax, peer.appendBytesMax);
@@ -50,7 +49,7 @@ function sendAppend(
     kind: "append",
     term,
     round,
-    previous: { term: log.termAt(previous), index: previous },
+    previous: { term: log.termAt(previousIndex), index: previousIndex },
     previousChain,
     entries,
     commit,

@@ -7,17 +7,17 @@ import type { LeaderWitnessPolicy } from "./leader-witness-policy";
 /** Entry types that a client of the core may propose. */
 export type ProposalType = Exclude<EntryType, "empty">;
 
-/** The behaviour of a member in one role. Each object is used for one period in that role. */
+/** The behaviour of a member in one Raft role. A new object is created at each role change. */
 export interface RoleBehaviour {
   readonly role: Role;
   readonly leader: MemberId | undefined;
   readonly established: boolean;
   readonly pendingReads: number;
   readonly peers: readonly PeerStatus[];
-  /** Decides about claims and renewals of the witness. Only a leader with a witness has one. */
+  /** Decides when to claim or renew the witness object. Set only on a leader whose cluster has a witness. */
   readonly witnessPolicy?: LeaderWitnessPolicy | undefined;
 
-  /** Called once, after the role has started. From here on, it may change to another role. */
+  /** Called once, after the member has taken on this role. From this call on, the role may trigger a transition to another role. */
   enter(): void;
   tick(): void;
   /**
@@ -38,21 +38,21 @@ export interface RoleBehaviour {
   unreachable(member: MemberId): void;
   /** Called when `member` has restarted. */
   restarted(member: MemberId): void;
-  /** A view of the state is open for `to`. */
+  /** Called when the shell has opened a snapshot to send to the member `to`. */
   snapshotOpened(to: MemberId, transfer: number, at: StateView): void;
-  /** A view of the state was closed. */
+  /** Called when the shell has closed the snapshot for the member `to`. */
   snapshotClosed(to: MemberId, transfer: number): void;
-  /** Limits how much of the log may be removed, for the sake of other members. */
+  /** The log entries that other members still need, and that compaction should keep. */
   readonly logRetention: LogRetention;
   /** A snapshot has replaced the state. */
   snapshotInstalled(index: LogIndex): void;
-  /** The turn ends: sends the messages for all inputs of the turn. */
+  /** Called at the end of an event loop turn. Sends the messages for all inputs of that turn. */
   flush(): void;
   /** The role ends. The member may already be in a new term. */
   leave(): void;
 }
 
-/** Changes of role. Each is possible from every role. */
+/** The transitions between Raft roles. Each transition is possible from every role. */
 export interface Transitions {
   /**
    * Becomes a follower.

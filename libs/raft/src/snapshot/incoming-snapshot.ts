@@ -6,9 +6,11 @@ import type { RaftMember } from "../member/member";
 import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../types";
 
 /**
- * "fetching", "staged": the old state stays in use, and the snapshot can still be discarded. "writing": the
- * log in memory already starts after the snapshot; the write that does the same on disk is outstanding.
- * "installing": that write is durable, and the snapshot is replacing the state.
+ * The stages of receiving a snapshot.
+ *
+ * - "fetching", "staged": the old state stays in use, and the snapshot can still be discarded.
+ * - "writing": the log in memory already starts after the snapshot, but that reset is not durable yet.
+ * - "installing": the reset is durable, and the snapshot is replacing the state.
  */
 type PendingSnapshot =
   | { readonly kind: "none" }
@@ -27,7 +29,7 @@ type PendingSnapshot =
     }
   | { readonly kind: "installing"; readonly snapshot: SnapshotHead };
 
-const NONE: PendingSnapshot = { kind: "none" };
+const NO_PENDING_SNAPSHOT: PendingSnapshot = { kind: "none" };
 
 /**
  * A snapshot that replaces this member's state, because the leader no longer has the entries that the member
@@ -43,11 +45,8 @@ const NONE: PendingSnapshot = { kind: "none" };
 export class IncomingSnapshot {
   readonly #member: RaftMember;
   readonly #applier: Applier;
-  #pending: PendingSnapshot = NONE;
-  /**
-   * True if the member can't continue from its state although the state is intact. The state is kept until a
-   * snapshot replaces it, and the member may still lead.
-   */
+  #pendingSnapshot: PendingSnapshot = NO_PENDING_SNAPSHOT;
+  /** True if the shell has asked for a snapshot because it can't apply further entries, although the state is intact. The state is kept until a snapshot replaces it, and the member may still lead. */
   #isRequested = false;
 
   constructor(dependencies: { readonly member: RaftMember; readonly applier: Applier }) {
@@ -57,8 +56,8 @@ export class IncomingSnapshot {
 
   /** True if the state must be replaced and no snapshot is being installed yet. */
   get isNeeded(): boolean {
-    const { kind } = this.#pending;
-    return !this.#keepsState && kind !== "writing" && kind !== "installing";
+    const { kind } = this.#pendingSnapshot;
+    return !this.#isOwnStateUsable && kind !== "writing" && kind !== "installing";
   }
 
   /** Asks for the leader's state on behalf of the shell, although the log is complete. */
@@ -66,20 +65,17 @@ export class IncomingSnapshot {
     this.#isRequested = true;
   }
 
-  /**
-   * Withdraws the request, because the state machine applies entries again. It may pass the requested
-   * snapshot, which would then roll it back.
-   */
+  /** Withdraws the request for a snapshot, because the state machine applies entries again. The state may advance beyond the requested snapshot, and installing the snapshot would then roll the state back. */
   withdrawRequest(): void {
     this.#isRequested = false;
   }
 
   /** This member became leader, so it has all committed entries and needs no snapshot. */
   abandon(): void {
-    const pending = this.#pending;
-    if (pending.kind !== "fetching" && pending.kind !== "staged") return;
-    this.#pending = NONE;
-    this.#member.emit({ kind: "discard-snapshot", transfer: pending.transfer });
+    const pendingSnapshot = this.#pendingSnapshot;
+    if (pendingSnapshot.kind !== "fetching" && pendingSnapshot.kind !== "staged") return;
+    this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
+    this.#member.emit({ kind: "discard-snapshot", transfer: pendingSnapshot.transfer });
   }
 
   /**
@@ -92,29 +88,29 @@ export class IncomingSnapshot {
     const { log } = this.#member;
     const { snapshot, transfer, term } = message;
     assertNoConflict(log, snapshot);
-    if (this.#keepsState) {
+    if (this.#isOwnStateUsable) {
       if (snapshot.index > log.commit && log.contains(snapshot)) log.commitTo(snapshot.index);
       if (snapshot.index <= log.commit) return log.commit;
-      // The log has lost entries that the state contains. A later view will include them.
+      // The log has lost entries that are already applied, and this snapshot is older than the state. Wait for a newer snapshot.
       if (snapshot.index < this.#applier.applied) return undefined;
     } else if (snapshot.index < log.compacted.index) {
       return undefined; // the log starts later, so entries between the two would be missing
     } else if (this.#member.isStateIntact && snapshot.index <= this.#applier.applied) {
-      return log.commit; // the state is already as new
+      return log.commit; // the state is at least as new as the snapshot
     }
-    const pending = this.#pending;
-    if (pending.kind === "writing" || pending.kind === "installing") return undefined;
-    if (pending.kind === "staged") {
-      this.#install(pending.transfer, pending.snapshot);
+    const pendingSnapshot = this.#pendingSnapshot;
+    if (pendingSnapshot.kind === "writing" || pendingSnapshot.kind === "installing") return undefined;
+    if (pendingSnapshot.kind === "staged") {
+      this.#install(pendingSnapshot.transfer, pendingSnapshot.snapshot);
       return undefined;
     }
-    if (pending.kind === "fetching") {
-      if (term < pending.term) return undefined;
-      // A lower number from the same leader is an older offer that arrived late.
-      if (term === pending.term && transfer <= pending.transfer) return undefined;
-      this.#member.emit({ kind: "discard-snapshot", transfer: pending.transfer });
+    if (pendingSnapshot.kind === "fetching") {
+      if (term < pendingSnapshot.term) return undefined;
+      // A lower transfer id from the same leader is an older offer that arrived late.
+      if (term === pendingSnapshot.term && transfer <= pendingSnapshot.transfer) return undefined;
+      this.#member.emit({ kind: "discard-snapshot", transfer: pendingSnapshot.transfer });
     }
-    this.#pending = { kind: "fetching", from, term, transfer, snapshot };
+    this.#pendingSnapshot = { kind: "fetching", from, term, transfer, snapshot };
     this.#member.emit({ kind: "fetch-snapshot", from, transfer, snapshot });
     return undefined;
   }
@@ -125,22 +121,22 @@ export class IncomingSnapshot {
    * @param mayInstall True if this member is a follower. Otherwise it waits for the next offer.
    */
   staged(transfer: number, mayInstall: boolean): void {
-    const pending = this.#pending;
-    if (pending.kind !== "fetching" || pending.transfer !== transfer) return;
-    if (mayInstall) this.#install(transfer, pending.snapshot);
-    else this.#pending = { ...pending, kind: "staged" };
+    const pendingSnapshot = this.#pendingSnapshot;
+    if (pendingSnapshot.kind !== "fetching" || pendingSnapshot.transfer !== transfer) return;
+    if (mayInstall) this.#install(transfer, pendingSnapshot.snapshot);
+    else this.#pendingSnapshot = { ...pendingSnapshot, kind: "staged" };
   }
 
   failed(transfer: number): void {
-    if (this.#pending.kind === "fetching" && this.#pending.transfer === transfer) this.#pending = NONE;
+    if (this.#pendingSnapshot.kind === "fetching" && this.#pendingSnapshot.transfer === transfer) this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
   }
 
-  /** Starts the installation once the restart of the log is durable. */
+  /** Starts the installation once the reset of the log to the snapshot is durable. */
   persisted(): void {
-    const pending = this.#pending;
-    if (pending.kind !== "writing" || !this.#member.isDurable(pending.writeId)) return;
-    const { transfer, snapshot } = pending;
-    this.#pending = { kind: "installing", snapshot };
+    const pendingSnapshot = this.#pendingSnapshot;
+    if (pendingSnapshot.kind !== "writing" || !this.#member.isDurable(pendingSnapshot.writeId)) return;
+    const { transfer, snapshot } = pendingSnapshot;
+    this.#pendingSnapshot = { kind: "installing", snapshot };
     this.#member.emit({ kind: "install-snapshot", transfer, index: snapshot.index });
   }
 
@@ -150,21 +146,21 @@ export class IncomingSnapshot {
    * @returns The configuration of the snapshot, which now takes effect.
    */
   installed(index: LogIndex): Configuration {
-    const pending = this.#pending;
+    const pendingSnapshot = this.#pendingSnapshot;
     invariant(
-      pending.kind === "installing" && pending.snapshot.index === index,
+      pendingSnapshot.kind === "installing" && pendingSnapshot.snapshot.index === index,
       "only the snapshot at the start of the log is installed",
       { index },
     );
-    this.#pending = NONE;
+    this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
     this.#applier.resume(index);
     this.#member.log.applied(index);
     this.#member.isStateIntact = true;
     this.#isRequested = false;
-    return pending.snapshot.configuration;
+    return pendingSnapshot.snapshot.configuration;
   }
 
-  get #keepsState(): boolean {
+  get #isOwnStateUsable(): boolean {
     return this.#member.isStateIntact && !this.#isRequested;
   }
 
@@ -174,13 +170,12 @@ export class IncomingSnapshot {
    */
   #install(transfer: number, snapshot: SnapshotHead): void {
     const { log } = this.#member;
-    const isBehind = this.#keepsState
+    const isSnapshotObsolete = this.#isOwnStateUsable
       ? snapshot.index <= log.commit || log.contains(snapshot)
       : snapshot.index < log.compacted.index;
-    // The member may have applied further entries since the offer, and then have come to need another
-    // snapshot.
-    if (isBehind || snapshot.index < this.#applier.applied) {
-      this.#pending = NONE;
+    // The snapshot may also be older than the state: since the offer, the member may have applied further entries and then requested another snapshot.
+    if (isSnapshotObsolete || snapshot.index < this.#applier.applied) {
+      this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
       this.#member.emit({ kind: "discard-snapshot", transfer });
       return;
     }
@@ -190,6 +185,6 @@ export class IncomingSnapshot {
     const writeId = this.#member.restartLog(restart);
     this.#applier.suspend();
     this.#member.isStateIntact = false;
-    this.#pending = { kind: "writing", transfer, snapshot, writeId };
+    this.#pendingSnapshot = { kind: "writing", transfer, snapshot, writeId };
   }
 }

@@ -6,10 +6,7 @@ import type { LogIndex } from "../types";
 export interface LogRetention {
   /** The lowest index after which a reachable member still needs entries. */
   readonly index: LogIndex;
-  /**
-   * True if a member is being sent a snapshot. Without these entries it would need another one right after
-   * it.
-   */
+  /** True if a member is being sent a snapshot. If the entries after that snapshot were compacted, the member would at once need another snapshot. */
   readonly isForSnapshot: boolean;
 }
 
@@ -18,22 +15,14 @@ export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSn
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
-/**
- * Entries that a reachable member needs are kept up to this fraction of the state's size. A large snapshot
- * takes minutes, so with a fixed limit the writes of that time would be gone, and the member would need one
- * snapshot after another.
- */
+/** Entries that a reachable member needs are kept until their size reaches this fraction of the state's size. Sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be compacted, and the member would need one snapshot after another. */
 const RETAINED_FRACTION_OF_STATE = 0.5;
 
-/**
- * Decides how much of the log may be removed. All removed entries are applied durably. A number of entries is
- * kept behind the slowest reachable member, so that it needs no snapshot after a short outage. The size of
- * these entries is limited.
- */
+/** Decides how far the log may be compacted. Only durably applied entries are removed. Some entries before the match index of the slowest reachable member are kept too, so that a short outage needs no snapshot. The total size of the kept entries is limited. */
 export class LogCompaction {
   readonly #member: RaftMember;
-  #durablyApplied = 0 as LogIndex;
-  #requested = 0 as LogIndex;
+  #durablyAppliedIndex = 0 as LogIndex;
+  #compactionRequestedUpTo = 0 as LogIndex;
 
   constructor(dependencies: { readonly member: RaftMember }) {
     this.#member = dependencies.member;
@@ -41,11 +30,11 @@ export class LogCompaction {
 
   appliedDurably(index: LogIndex, retention: LogRetention, stateBytes: number): void {
     const { log, options, configuration } = this.#member;
-    invariant(index >= this.#durablyApplied, "the durably applied index never moves back", {
+    invariant(index >= this.#durablyAppliedIndex, "the durably applied index never moves back", {
       index,
-      before: this.#durablyApplied,
+      before: this.#durablyAppliedIndex,
     });
-    this.#durablyApplied = index;
+    this.#durablyAppliedIndex = index;
     const limitByEntries = Math.min(index, retention.index) - options.logKeepEntries;
     const bytesMax = options.logKeepBytesMax * (retention.isForSnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
     const limitByPeers = Math.max(
@@ -55,8 +44,8 @@ export class LogCompaction {
     const limitByBytes = Math.min(log.firstWithin(bytesMax) - 1, limitByPeers);
     // In repair mode the applied index may be ahead of the log and of its durable part.
     const upTo = Math.min(index, log.commit, log.durable, Math.max(limitByEntries, limitByBytes)) as LogIndex;
-    if (upTo <= Math.max(this.#requested, log.compacted.index)) return;
-    this.#requested = upTo;
+    if (upTo <= Math.max(this.#compactionRequestedUpTo, log.compacted.index)) return;
+    this.#compactionRequestedUpTo = upTo;
     this.#member.emit({ kind: "compact", upTo, configuration });
   }
 }

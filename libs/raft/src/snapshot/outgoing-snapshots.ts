@@ -2,50 +2,48 @@ import type { RaftMember } from "../member/member";
 import type { Peer } from "../tracker/peer";
 import type { LogIndex, MemberId } from "../types";
 
-/** The snapshots that a leader is sending: to which followers, and from which view of the state. */
+/** Tracks the snapshots that a leader is sending to its followers. Each snapshot is a read view of the applied state. */
 export class OutgoingSnapshots {
   readonly #member: RaftMember;
-  /** The views that the shell was asked to open and not yet to close, by receiver. */
-  readonly #open = new Map<MemberId, number>();
+  /** For each receiver, the transfer id of the snapshot that the shell was asked to open and has not closed yet. */
+  readonly #openTransfers = new Map<MemberId, number>();
 
   constructor(dependencies: { readonly member: RaftMember }) {
     this.#member = dependencies.member;
   }
 
-  /** The shell closed the view by itself. */
+  /** Records that the shell has closed a snapshot without being asked to. */
   closed(to: MemberId, transfer: number): void {
-    if (this.#open.get(to) === transfer) this.#open.delete(to);
+    if (this.#openTransfers.get(to) === transfer) this.#openTransfers.delete(to);
   }
 
   /**
-   * Opens views for members that need one and are reachable, offers the open ones, and closes those that
-   * nobody needs any more.
+   * Opens a snapshot for each reachable member that needs one, offers the open snapshots to their receivers, and closes the snapshots that are no longer needed.
    *
    * @param peers The other members, without removed ones.
    */
   flush(peers: ReadonlyMap<MemberId, Peer>, round: number): void {
-    for (const [to, transfer] of this.#open) {
+    for (const [to, transfer] of this.#openTransfers) {
       const progress = peers.get(to)?.progress;
       if (progress?.state === "snapshot" && progress.transfer === transfer) continue;
-      this.#open.delete(to);
+      this.#openTransfers.delete(to);
       this.#member.emit({ kind: "close-snapshot", to, transfer });
     }
-    for (const [to, peer] of peers) this.#serve(to, peer, round);
+    for (const [to, peer] of peers) this.#openAndOffer(to, peer, round);
   }
 
   leave(): void {
-    for (const [to, transfer] of this.#open) this.#member.emit({ kind: "close-snapshot", to, transfer });
-    this.#open.clear();
+    for (const [to, transfer] of this.#openTransfers) this.#member.emit({ kind: "close-snapshot", to, transfer });
+    this.#openTransfers.clear();
   }
 
-  #serve(to: MemberId, peer: Peer, round: number): void {
+  #openAndOffer(to: MemberId, peer: Peer, round: number): void {
     const { progress } = peer;
-    // Opened only after the member has answered. For an unreachable member, views would be opened and closed
-    // again and again.
+    // A snapshot is opened only after the member has responded. Otherwise snapshots would be opened and closed again and again for an unreachable member.
     if (progress.state !== "snapshot" || !progress.responded) return;
     const { transfer, at: view } = progress;
-    if (!this.#open.has(to)) {
-      this.#open.set(to, transfer);
+    if (!this.#openTransfers.has(to)) {
+      this.#openTransfers.set(to, transfer);
       this.#member.emit({ kind: "open-snapshot", to, transfer });
     }
     if (view === undefined) return;

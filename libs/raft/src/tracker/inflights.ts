@@ -16,13 +16,13 @@ interface SentAppend {
   readonly tick: number;
 }
 
-/** The unanswered appends to a follower, limited by a window. */
+/** The unacknowledged appends to one follower, limited by a flow-control window. */
 export class Inflights {
   readonly #limits: InflightLimits;
-  readonly #sent = new Deque<SentAppend>();
+  readonly #sentAppends = new Deque<SentAppend>();
   readonly congestionWindow: CongestionWindow;
-  #bytes = 0;
-  #tick = 0;
+  #bytesInFlight = 0;
+  #currentTick = 0;
 
   constructor(limits: InflightLimits) {
     this.#limits = limits;
@@ -30,27 +30,27 @@ export class Inflights {
   }
 
   get count(): number {
-    return this.#sent.size;
+    return this.#sentAppends.size;
   }
 
   get full(): boolean {
-    return this.#sent.size >= this.#limits.messagesMax || this.#bytes >= this.#limits.bytesMax;
+    return this.#sentAppends.size >= this.#limits.messagesMax || this.#bytesInFlight >= this.#limits.bytesMax;
   }
 
   get isLinkSaturated(): boolean {
-    return this.#bytes >= this.congestionWindow.bytes;
+    return this.#bytesInFlight >= this.congestionWindow.bytes;
   }
 
-  /** True if the link's speed explains why the oldest append has no response yet. */
+  /** True if the oldest unacknowledged append may still be in transit, given the link's measured speed. */
   get mayStillArrive(): boolean {
-    const oldest = this.#sent.peek();
+    const oldest = this.#sentAppends.peek();
     return (
-      oldest !== undefined && this.#tick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytes)
+      oldest !== undefined && this.#currentTick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytesInFlight)
     );
   }
 
   tick(): void {
-    this.#tick += 1;
+    this.#currentTick += 1;
   }
 
   /**
@@ -60,20 +60,20 @@ export class Inflights {
    */
   add(last: LogIndex, bytes: number): void {
     invariant(!this.full, "nothing is sent while the window is full");
-    this.#bytes += bytes;
-    this.#sent.push({ last, bytes, bytesInFlight: this.#bytes, tick: this.#tick });
+    this.#bytesInFlight += bytes;
+    this.#sentAppends.push({ last, bytes, bytesInFlight: this.#bytesInFlight, tick: this.#currentTick });
   }
 
   /** The follower has acknowledged everything up to `match`. */
   freeUpTo(match: LogIndex): void {
     for (
-      let oldest = this.#sent.peek();
+      let oldest = this.#sentAppends.peek();
       oldest !== undefined && oldest.last <= match;
-      oldest = this.#sent.peek()
+      oldest = this.#sentAppends.peek()
     ) {
-      this.#sent.shift();
-      this.#bytes -= oldest.bytes;
-      this.congestionWindow.recordAck(oldest.bytesInFlight, this.#tick - oldest.tick);
+      this.#sentAppends.shift();
+      this.#bytesInFlight -= oldest.bytes;
+      this.congestionWindow.recordAck(oldest.bytesInFlight, this.#currentTick - oldest.tick);
     }
   }
 }

@@ -1,14 +1,11 @@
 /**
- * Estimates how many bytes may be in flight to a follower without holding up other messages.
+ * Estimates how many bytes may be in flight to a follower without delaying other messages.
  *
- * The window that fills a fast link puts many seconds of data into the queue of a slow one. Heartbeats and
- * the brokers' pings wait behind them, the brokers drop their route, and all is sent again. A limit in bytes
- * per second would have to be set by hand for each link. So each response counts as a measurement, as for the
- * parts of a snapshot: the bytes that were in flight have needed this many ticks.
+ * A fixed window that is large enough for a fast link would queue many seconds of data on a slow link. Heartbeats and the brokers' pings would wait behind that data, the brokers would drop their route, and everything would be sent again. A limit in bytes per second would have to be set by hand for each link. So each acknowledgement is used to measure the bandwidth: the bytes that were in flight took this many ticks. The chunks of a snapshot are paced in the same way.
  */
 
-/** A queue may add less than this many ticks to a round trip. It is far below an election timeout. */
-const QUEUE_TICKS = 3;
+/** The limit for the queueing delay that appends may add to a round trip, in ticks. The limit is far below an election timeout. */
+const QUEUEING_DELAY_TICKS_MAX = 3;
 /**
  * The longest wait for the response to an append. By then a connection that has delivered nothing counts as
  * broken.
@@ -20,17 +17,17 @@ const RESPONSE_TIMEOUT_TICKS_MAX = 50;
  * measured speed.
  */
 export class CongestionWindow {
-  #bytes: number;
-  /** The round trip without a queue. It includes the follower's disk. */
+  #windowBytes: number;
+  /** The round-trip time without queueing delay. This time includes the follower's disk write. */
   #baseRoundTripTicks = 0;
 
   constructor(private readonly bytesMin: number) {
-    this.#bytes = bytesMin;
+    this.#windowBytes = bytesMin;
   }
 
   /** The size of the window. Light traffic doesn't enlarge it, because that says nothing about the link. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#windowBytes;
   }
 
   /**
@@ -39,24 +36,23 @@ export class CongestionWindow {
    * @param bytesInFlight The bytes in flight when the append was sent, including its own.
    */
   recordAck(bytesInFlight: number, ticks: number): void {
-    // So few bytes make no queue. If they take long, the link is long or the disk is slow, and a smaller
-    // window wouldn't help.
+    // So few bytes cause no queueing, so this sample is the base round-trip time. If the sample is long, the link has a high latency or the disk is slow, and a smaller window wouldn't help.
     if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks)
       this.#baseRoundTripTicks = ticks;
-    // The response may have come just before the next tick.
-    const estimatedBytes = (bytesInFlight * this.#windowTicks) / (ticks + 1);
-    this.#bytes = Math.max(estimatedBytes, ticks < this.#windowTicks ? this.#bytes : this.bytesMin);
+    // Add one tick, because the response may have arrived just before the next tick.
+    const estimatedBytes = (bytesInFlight * this.#targetRoundTripTicks) / (ticks + 1);
+    this.#windowBytes = Math.max(estimatedBytes, ticks < this.#targetRoundTripTicks ? this.#windowBytes : this.bytesMin);
   }
 
-  /** Returns twice the ticks that `bytesInFlight` are expected to need. */
+  /** Returns the timeout for an acknowledgement: twice the expected transfer time of `bytesInFlight`, with an upper limit. */
   timeoutTicksFor(bytesInFlight: number): number {
     return Math.min(
-      Math.floor((2 * bytesInFlight * this.#windowTicks) / this.#bytes),
+      Math.floor((2 * bytesInFlight * this.#targetRoundTripTicks) / this.#windowBytes),
       RESPONSE_TIMEOUT_TICKS_MAX,
     );
   }
 
-  get #windowTicks(): number {
-    return this.#baseRoundTripTicks + QUEUE_TICKS;
+  get #targetRoundTripTicks(): number {
+    return this.#baseRoundTripTicks + QUEUEING_DELAY_TICKS_MAX;
   }
 }

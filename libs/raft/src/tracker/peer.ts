@@ -8,8 +8,8 @@ import { type InflightLimits, Inflights } from "./inflights";
  *
  * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while a
  * response is outstanding. "replicate": the logs match, and appends are pipelined within a window.
- * "snapshot": the leader no longer has the entry at `next`. It offers the view named `transfer` and sends
- * nothing else. `at` is the view's position, once it is open.
+ * "snapshot": the leader no longer has the entry at `next`. It offers the snapshot with the id `transfer` and sends
+ * nothing else. `at` is the snapshot's position, once it is open.
  */
 export type Progress =
   | { readonly state: "probe"; match: LogIndex; next: LogIndex; paused: boolean }
@@ -24,8 +24,8 @@ export type Progress =
       responded: boolean;
     };
 
-/** A paced window has this many appends, so that the link stays busy while a response is under way. */
-const PACED_APPENDS = 4;
+/** The congestion window is split into this many appends, so that the link stays busy while an acknowledgement is in transit. */
+const APPENDS_PER_CONGESTION_WINDOW = 4;
 
 /**
  * Another member, as the leader sees it. Invariant: next > match. `match` only falls when the member
@@ -37,15 +37,12 @@ export class Peer {
   #ackedRound = 0;
   #commitSent = 0 as LogIndex;
   #resendDue = false;
-  /** The match index at which entries were last sent again although they might still arrive. */
-  #resentEarlyAt: LogIndex | undefined;
-  /** True if the member gets only as many bytes as its link carries. See `pace.ts`. */
+  /** The match index at the last early resend, that is, a resend of entries that might still have been in transit. */
+  #matchAtLastEarlyResend: LogIndex | undefined;
+  /** True if appends to this member are limited by the congestion window. See `pace.ts`. */
   isPaced = false;
 
-  /**
-   * The newest round when this member was added. Only check-quorum treats it as answered, since the member
-   * had no time to answer one.
-   */
+  /** The heartbeat round that was current when this member was added. Check-quorum treats that round as acknowledged, since the new member has had no time to respond. Read confirmations don't count it. */
   readonly assumedRound: number;
 
   constructor(limits: InflightLimits, next: LogIndex, assumedRound: number) {
@@ -66,25 +63,22 @@ export class Peer {
     return this.#progress.next;
   }
 
-  /**
-   * The newest round of this leader that the member has answered. The member was not in a newer term when the
-   * round was sent.
-   */
+  /** The newest heartbeat round of this leader that the member has acknowledged. This proves that the member was not in a newer term when the round was sent. */
   get ackedRound(): number {
     return this.#ackedRound;
   }
 
-  /** The newest round that check-quorum treats as answered. */
+  /** The newest heartbeat round that check-quorum treats as acknowledged by this member. */
   get activeRound(): number {
     return Math.max(this.#ackedRound, this.assumedRound);
   }
 
   /**
-   * True if the member has the whole log up to `last` and needs no snapshot. A member with a corrupt state
+   * True if the member has the whole log up to `lastIndex` and needs no snapshot. A member with a corrupt state
    * can't lead.
    */
-  isCaughtUp(last: LogIndex): boolean {
-    return this.#progress.state !== "snapshot" && this.#progress.match === last;
+  isCaughtUp(lastIndex: LogIndex): boolean {
+    return this.#progress.state !== "snapshot" && this.#progress.match === lastIndex;
   }
 
   /** True if entries may be sent now. */
@@ -98,11 +92,11 @@ export class Peer {
     );
   }
 
-  /** The size limit that the member's link sets for one append. */
+  /** The maximum size of one append to this member, derived from the congestion window. */
   get appendBytesMax(): number {
     const progress = this.#progress;
     return this.isPaced && progress.state === "replicate"
-      ? progress.inflights.congestionWindow.bytes / PACED_APPENDS
+      ? progress.inflights.congestionWindow.bytes / APPENDS_PER_CONGESTION_WINDOW
       : Infinity;
   }
 
@@ -136,24 +130,24 @@ export class Peer {
    * rejects it if earlier entries are missing, and probing starts. Unlike a timer, this needs no estimate of
    * the round-trip time.
    */
-  onHeartbeatResponse(last: LogIndex): void {
+  onHeartbeatResponse(lastIndex: LogIndex): void {
     if (this.#progress.state === "probe") this.#progress.paused = false;
     else if (this.#progress.state === "snapshot") this.#progress.responded = true;
-    else if (this.#progress.match < last) this.#resendDue = true;
+    else if (this.#progress.match < lastIndex) this.#resendDue = true;
   }
 
   /** An append with `count` entries (`bytes` in total), starting at `next`, was sent. */
   appended(count: number, bytes: number, commit: LogIndex): void {
-    const last = (this.#progress.next + count - 1) as LogIndex;
+    const lastSentIndex = (this.#progress.next + count - 1) as LogIndex;
     this.#resendDue = false;
     invariant(this.#progress.state !== "snapshot", "no entries are sent while a snapshot is needed");
     if (this.#progress.state === "probe") {
       this.#progress.paused = true;
       return;
     }
-    if (count > 0) this.#progress.inflights.add(last, bytes);
-    this.#progress.next = (last + 1) as LogIndex;
-    this.#commitSent = Math.max(this.#commitSent, Math.min(commit, last)) as LogIndex;
+    if (count > 0) this.#progress.inflights.add(lastSentIndex, bytes);
+    this.#progress.next = (lastSentIndex + 1) as LogIndex;
+    this.#commitSent = Math.max(this.#commitSent, Math.min(commit, lastSentIndex)) as LogIndex;
   }
 
   /** The member holds everything up to `match`. Late and repeated responses change nothing. */
@@ -174,28 +168,26 @@ export class Peer {
   }
 
   /**
-   * The member has no entry that matches the one at `previous`.
+   * Handles the rejection of an append: the member has no entry that matches the leader's entry at index `previous`.
    *
-   * @param couldMatch The last index at which the two logs could match.
-   * @param isUrgent Writes may be waiting for this member. It then gets the entries again at once, but only
-   *   one time, to spare a slow link.
+   * @param lastPossibleMatch The last index at which the two logs could match.
+   * @param isUrgent True if writes may be waiting for this member. The entries are then resent at once, but only once, so that a slow link is not flooded.
    */
-  rejected(previous: LogIndex, couldMatch: LogIndex, isUrgent = false): void {
+  rejected(previous: LogIndex, lastPossibleMatch: LogIndex, isUrgent = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
-      // A small append can overtake a large one on another connection. If entries are really lost, each
-      // heartbeat brings a new rejection.
+      // The rejection may be spurious, because a small append can overtake a large append on another connection. Ignoring it is safe: if entries are really lost, each heartbeat causes a new rejection.
       if (this.isPaced && progress.inflights.mayStillArrive) {
-        if (!isUrgent || this.#resentEarlyAt === progress.match) return;
-        if (previous > progress.match) this.#resentEarlyAt = progress.match;
+        if (!isUrgent || this.#matchAtLastEarlyResend === progress.match) return;
+        if (previous > progress.match) this.#matchAtLastEarlyResend = progress.match;
       }
-      if (previous > progress.match) this.probe(); // else stale: it has that entry by now
+      if (previous > progress.match) this.probe(); // otherwise the rejection is stale: the member has that entry by now
       return;
     }
-    // The response to an older probe.
+    // Ignore the response to an older probe.
     if (previous !== progress.next - 1 || previous <= progress.match) return;
-    progress.next = Math.max(progress.match + 1, Math.min(previous, couldMatch + 1)) as LogIndex;
+    progress.next = Math.max(progress.match + 1, Math.min(previous, lastPossibleMatch + 1)) as LogIndex;
     progress.paused = false;
   }
 
@@ -220,7 +212,7 @@ export class Peer {
     this.#resendDue = false;
   }
 
-  /** The view `transfer` is open, and `view` is its position. */
+  /** Records that the snapshot with the id `transfer` is open, at the position `view`. */
   snapshotOpened(transfer: number, view: StateView): void {
     const progress = this.#progress;
     if (progress.state === "snapshot" && progress.transfer === transfer)
@@ -231,9 +223,7 @@ export class Peer {
     if (this.#progress.state === "snapshot") this.#progress.responded = false;
   }
 
-  /**
-   * The view was closed before the member had all of it. Another one is opened when the member answers again.
-   */
+  /** Records that the snapshot was closed before the member had received all of it. A new snapshot is opened when the member responds again. */
   snapshotClosed(nextTransfer: number): void {
     const progress = this.#progress;
     if (progress.state !== "snapshot") return;

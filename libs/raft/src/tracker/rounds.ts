@@ -1,44 +1,38 @@
 import { Deque, invariant } from "@quorate/base";
 
-/**
- * The rounds of one leader. A round is a message to all members. It has a number and the tick at which it was
- * sent. Check-quorum counts when a round was *sent*: a response that was delayed for a minute proves nothing
- * about the present.
- */
+/** Numbers the heartbeat rounds of one leader. A round is one heartbeat to all members, with a number and the tick at which it was sent. Check-quorum goes by when a round was *sent*, because a response that was delayed for a minute proves nothing about the present. */
 export class Rounds {
-  #current = 0;
+  #currentRound = 0;
   /** The first round of each tick, ascending. Rounds that are too old to count are dropped. */
-  readonly #firstOfTick = new Deque<{ readonly tick: number; readonly round: number }>();
+  readonly #firstRoundOfEachTick = new Deque<{ readonly tick: number; readonly round: number }>();
   #newestTick: number;
 
   /** Round 0 stands for the votes that elected the leader. */
   constructor(tick: number) {
-    this.#firstOfTick.push({ tick, round: 0 });
+    this.#firstRoundOfEachTick.push({ tick, round: 0 });
     this.#newestTick = tick;
   }
 
   get current(): number {
-    return this.#current;
+    return this.#currentRound;
   }
 
   begin(tick: number): number {
     invariant(tick >= this.#newestTick, "ticks never go back");
-    this.#current += 1;
+    this.#currentRound += 1;
     if (tick > this.#newestTick) {
-      this.#firstOfTick.push({ tick, round: this.#current });
+      this.#firstRoundOfEachTick.push({ tick, round: this.#currentRound });
       this.#newestTick = tick;
     }
-    return this.#current;
+    return this.#currentRound;
   }
 
-  /**
-   * True if `round` was sent at `tick` or later. Callers must not go back to earlier ticks. O(1) amortised.
-   */
+  /** True if `round` was sent at `tick` or later. `tick` must never decrease from one call to the next, because older rounds are discarded. O(1) amortised. */
   sentSince(round: number, tick: number): boolean {
-    let oldest = this.#firstOfTick.peek();
+    let oldest = this.#firstRoundOfEachTick.peek();
     while (oldest !== undefined && oldest.tick < tick) {
-      this.#firstOfTick.shift();
-      oldest = this.#firstOfTick.peek();
+      this.#firstRoundOfEachTick.shift();
+      oldest = this.#firstRoundOfEachTick.peek();
     }
     return oldest !== undefined && round >= oldest.round;
   }

@@ -3,15 +3,13 @@ import type { Configuration, LogIndex, MemberId } from "../types";
 import type { InflightLimits } from "./inflights";
 import { Peer } from "./peer";
 
-/**
- * All members that a leader replicates to, and what a quorum of them, together with the leader, has reached.
- */
+/** Tracks the progress of all members that a leader replicates to. Computes the match index and the heartbeat round that a quorum, including the leader, has reached. */
 export class Tracker {
   readonly #self: MemberId;
   readonly #limits: InflightLimits;
   readonly #peers = new Map<MemberId, Peer>();
   /** Removed members, each with the tick at which the leader stops sending to it. */
-  readonly #leaving = new Map<MemberId, number>();
+  readonly #removedPeers = new Map<MemberId, number>();
   #configuration: Configuration;
 
   constructor(
@@ -32,15 +30,15 @@ export class Tracker {
     return this.#peers;
   }
 
-  /** `undefined` for a member that is not replicated to. */
+  /** Returns the progress of a member, or `undefined` if the leader doesn't replicate to that member. */
   peer(member: MemberId): Peer | undefined {
     return this.#peers.get(member);
   }
 
   /** The peers that are still members. */
   get members(): ReadonlyMap<MemberId, Peer> {
-    if (this.#leaving.size === 0) return this.#peers;
-    return new Map([...this.#peers].filter(([member]) => !this.#leaving.has(member)));
+    if (this.#removedPeers.size === 0) return this.#peers;
+    return new Map([...this.#peers].filter(([member]) => !this.#removedPeers.has(member)));
   }
 
   /**
@@ -55,9 +53,9 @@ export class Tracker {
     this.#configuration = configuration;
     const members = membersOf(configuration);
     for (const [member, { progress }] of this.#peers) {
-      if (members.includes(member) || this.#leaving.has(member)) continue;
+      if (members.includes(member) || this.#removedPeers.has(member)) continue;
       if (progress.state === "snapshot") this.#peers.delete(member);
-      else this.#leaving.set(member, leaveAt);
+      else this.#removedPeers.set(member, leaveAt);
     }
     this.#addPeers(next, round);
   }
@@ -65,9 +63,9 @@ export class Tracker {
   /** Counts one tick for all peers, and drops removed members whose grace period is over. */
   tick(tick: number): void {
     for (const peer of this.#peers.values()) peer.tick();
-    for (const [member, leaveAt] of this.#leaving) {
+    for (const [member, leaveAt] of this.#removedPeers) {
       if (tick < leaveAt) continue;
-      this.#leaving.delete(member);
+      this.#removedPeers.delete(member);
       this.#peers.delete(member);
     }
   }
@@ -78,44 +76,44 @@ export class Tracker {
    * @param durable The leader's own durable index, not its last index.
    */
   quorumMatch(durable: LogIndex): LogIndex {
-    return this.#quorum(durable, (peer) => peer.match) as LogIndex;
+    return this.#valueReachedByQuorum(durable, (peer) => peer.match) as LogIndex;
   }
 
-  /** The newest round that a quorum has answered. Infinity if the leader is the only voter. */
+  /** Returns the newest heartbeat round that a quorum has acknowledged. Infinity if the leader is the only voter. */
   quorumRound(): number {
-    return this.#quorum(Infinity, (peer) => peer.ackedRound);
+    return this.#valueReachedByQuorum(Infinity, (peer) => peer.ackedRound);
   }
 
   /** Like `quorumRound`, but counts `assumedRound` for new members. */
   quorumActiveRound(): number {
-    return this.#quorum(Infinity, (peer) => peer.activeRound);
+    return this.#valueReachedByQuorum(Infinity, (peer) => peer.activeRound);
   }
 
   /** Returns the other voter with the longest matching log that needs no snapshot, if there is one. */
   mostCaughtUpVoter(): MemberId | undefined {
-    let best: MemberId | undefined;
+    let bestVoter: MemberId | undefined;
     for (const member of this.#configuration.incoming) {
       const progress = this.#peers.get(member)?.progress;
       if (progress === undefined || progress.state === "snapshot") continue;
-      if (best === undefined || progress.match > this.#peers.get(best)!.match) best = member;
+      if (bestVoter === undefined || progress.match > this.#peers.get(bestVoter)!.match) bestVoter = member;
     }
-    return best;
+    return bestVoter;
   }
 
-  #quorum(ownValue: number, valueOf: (peer: Peer) => number): number {
-    const reached = (member: MemberId): number => {
+  #valueReachedByQuorum(ownValue: number, valueOf: (peer: Peer) => number): number {
+    const valueOfMember = (member: MemberId): number => {
       if (member === this.#self) return ownValue;
       const peer = this.#peers.get(member);
       return peer === undefined ? 0 : valueOf(peer);
     };
-    return quorumValue(this.#configuration, reached, this.claims);
+    return quorumValue(this.#configuration, valueOfMember, this.claims);
   }
 
   #addPeers(next: LogIndex, round: number): void {
     for (const member of membersOf(this.#configuration)) {
       if (member === this.#self) continue;
       if (!this.#peers.has(member)) this.#peers.set(member, new Peer(this.#limits, next, round));
-      this.#leaving.delete(member);
+      this.#removedPeers.delete(member);
     }
   }
 }

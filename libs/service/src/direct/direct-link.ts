@@ -12,10 +12,7 @@ import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
 
-/**
- * The hosts for the direct links of a member that has peer URLs. Without peer URLs, the local address of its
- * broker connection is used.
- */
+/** The hosts on which a member listens for direct connections and which it advertises, if the member has peer URLs. A member without peer URLs uses the local address of its broker connection. */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];
@@ -78,13 +75,13 @@ export function createClientDirectLink(): DirectConnections {
 
 function createDirectConnections(
   options: TcpChannelsOptions,
-  cannotListen: (error: Error) => void,
+  onListenError: (error: Error) => void,
 ): DirectConnections {
   return new DirectConnections(
     { hasOneReceiver, acceptsReply: isAllowedReplySubject },
     {
       channels: new TcpChannels(options, {
-        cannotListen,
+        cannotListen: onListenError,
         admit: (socket) => FILE_DESCRIPTORS.admit(socket, "monitoring"),
       }),
       clock: systemClock,

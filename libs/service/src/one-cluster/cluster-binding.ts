@@ -10,14 +10,11 @@ import { identityText, type ClusterScope } from "./cluster-link";
 export interface ClusterBindingOptions {
   /** The cluster to serve. By default it is chosen among the clusters that respond. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** The id of the service's home member, whose cluster is preferred. */
+  /** The id of the service's home member (the member whose id and status a gateway reports). That member's cluster is preferred. */
   readonly homeMember?: bigint | undefined;
-  /** The name of the home member. It is used if no member has that id. */
+  /** The name of the service's home member. The name is used if no member has the id `homeMember`. */
   readonly homeName?: string | undefined;
-  /**
-   * Lets the service switch even to an unrelated cluster once its own is unresponsive. The service must then
-   * check that cluster's data itself.
-   */
+  /** Lets the service switch to an unrelated cluster of the same name once the current cluster is unresponsive. The service must then validate the new cluster's data itself. */
   readonly followsUnrelated?: boolean | undefined;
 }
 
@@ -31,7 +28,7 @@ export interface ClusterBindingDependencies {
   readonly replaced?: ((next: ClusterIdentity, isSuccessor: boolean) => void) | undefined;
 }
 
-/** What a member has said in its last leader notice. */
+/** The content of a member's last leader notice, the message in which a member announces its cluster and leader. */
 interface MemberNotice {
   readonly sender: bigint;
   readonly name: string;
@@ -43,7 +40,8 @@ interface MemberNotice {
 
 /** How long a polling round waits for the members' responses while no cluster is chosen yet. */
 const CHOOSING_ROUND_MS = 200;
-const WATCHING_ROUND_MS = 2000;
+/** The length of a polling round after the cluster is chosen. */
+const MONITORING_ROUND_MS = 2000;
 /**
  * A member is forgotten after this many polling rounds without a response. Rounds are counted instead of
  * time, because this process may have been paused.
@@ -58,18 +56,15 @@ export class ClusterBinding implements ClusterScope {
   #clusterIdentity: ClusterIdentity | undefined;
   /** The last notice of each member, keyed by cluster and member. */
   readonly #notices = new Map<string, MemberNotice>();
-  #round = 0;
-  /** The last known lineage of the chosen cluster, which may be unresponsive by now. */
+  #pollingRound = 0;
+  /** The last known lineage (identity and ancestor clusters) of the chosen cluster. It is kept in case that cluster becomes unresponsive. */
   #lineage: Lineage | undefined;
-  /**
-   * The clusters that were seen while the chosen cluster had a leader. So they were not created to replace
-   * it.
-   */
+  /** The other clusters that were seen while the chosen cluster had a leader. These clusters can't have been created to replace the chosen cluster. */
   readonly #concurrentClusters = new Set<string>();
   #hasHadLeader = false;
   #isReplaced = false;
-  #fault: string | undefined;
-  #remedy: string | undefined;
+  #conflictDescription: string | undefined;
+  #loggedRemedy: string | undefined;
 
   constructor(
     private readonly options: ClusterBindingOptions,
@@ -89,17 +84,14 @@ export class ClusterBinding implements ClusterScope {
 
   /** A description of the other cluster with the same name, or `undefined` while there is none. */
   get fault(): string | undefined {
-    return this.#fault;
+    return this.#conflictDescription;
   }
 
   onLeaderSeen(): void {
     this.#hasHadLeader = true;
   }
 
-  /**
-   * Polls the members for their cluster, until the result is disposed. Resolves at once if the cluster is
-   * known, and otherwise after the first round.
-   */
+  /** Keeps asking the members which cluster they belong to, until the result is disposed. Resolves at once if the cluster is already chosen, and otherwise after the first polling round. */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
     // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the
@@ -112,18 +104,17 @@ export class ClusterBinding implements ClusterScope {
         if (!isChoosing) resolve();
         // A round counts only if the request was sent. Without a broker, missing responses say nothing about
         // the members.
-        if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#round += 1;
+        if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#pollingRound += 1;
         const endRound = (): void => {
-          this.#evaluate();
-          // The service's notices were filtered out while no cluster was chosen, so the members are asked to
-          // send them again.
+          this.#evaluateRound();
+          // While no cluster was chosen, all leader notices to the service were filtered out. So ask the members to send their notices again.
           if (isChoosing && !this.isChoosing) transport.publish(subjects.leader, EMPTY_BYTES);
           resolve();
           poll();
         };
         timer = isChoosing
           ? clock.setTimer(CHOOSING_ROUND_MS, endRound)
-          : setAlignedTimer(clock, WATCHING_ROUND_MS, endRound);
+          : setAlignedTimer(clock, MONITORING_ROUND_MS, endRound);
       };
       poll();
     });
@@ -146,40 +137,36 @@ export class ClusterBinding implements ClusterScope {
       lineage,
       hasLeader: leader !== undefined,
       isUnused,
-      round: this.#round,
+      round: this.#pollingRound,
     };
     this.#notices.set(`${identityText(lineage)}/${sender}`, memberNotice);
   }
 
-  /**
-   * Ends a polling round: chooses the cluster if needed, and then switches to its replacement, or reports
-   * other clusters.
-   */
-  #evaluate(): void {
+  /** Ends a polling round. Chooses a cluster if none is chosen yet. Then switches to a cluster that has replaced the chosen cluster, or logs the conflict with other clusters of the same name. */
+  #evaluateRound(): void {
     for (const [key, { round }] of this.#notices)
-      if (this.#round - round >= MISSED_ROUNDS_MAX) this.#notices.delete(key);
+      if (this.#pollingRound - round >= MISSED_ROUNDS_MAX) this.#notices.delete(key);
     const notices = [...this.#notices.values()];
     this.#clusterIdentity ??= commonCluster(this.#preferredNotices(notices));
     const clusterIdentity = this.#clusterIdentity;
     if (clusterIdentity === undefined)
-      return this.#report(this.#preferredNotices(notices), "This process serves neither until one is left.");
+      return this.#reportOtherClusters(this.#preferredNotices(notices), "This process serves neither until one is left.");
     const ownNotices = notices.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
     const ownLineage = reportedLineage(ownNotices) ?? this.#lineage ?? { ...clusterIdentity, ancestors: [] };
     this.#lineage = ownLineage;
-    // The members of a superseded cluster stop by themselves.
-    const others = notices.filter(
+    // Clusters that the chosen cluster has replaced are ignored, because their members stop by themselves.
+    const otherClusterNotices = notices.filter(
       (notice) =>
         notice.hasLeader &&
         !ownNotices.includes(notice) &&
         (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
     this.#hasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
-    // A cluster that has outlived this one replaces it only if no client has written to this one. Otherwise
-    // it is a split brain, and that cluster is about to be fenced.
-    const isUsed = ownNotices.some(({ isUnused }) => !isUnused);
-    const successor = commonCluster(
-      withoutSuperseded(others).filter(
-        ({ lineage }) => supersedes(lineage, ownLineage) && !(isUsed && hasOutlived(lineage, ownLineage)),
+    // An older cluster may have kept running after the chosen cluster was created to replace it ("outlived" it). The older cluster wins only if no client has written to the chosen cluster. Otherwise this is a split brain, and the older cluster is about to be fenced.
+    const hasClientWrites = ownNotices.some(({ isUnused }) => !isUnused);
+    const replacementCluster = commonCluster(
+      withoutSuperseded(otherClusterNotices).filter(
+        ({ lineage }) => supersedes(lineage, ownLineage) && !(hasClientWrites && hasOutlived(lineage, ownLineage)),
       ),
     );
     for (const other of notices)
@@ -188,62 +175,58 @@ export class ClusterBinding implements ClusterScope {
         ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round)
       )
         this.#concurrentClusters.add(identityText(other.lineage));
-    // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one
-    // that has served, unless an operator has just made it by a restore or by force.
+    // An unrelated cluster may be just a member that started on an empty disk. Such a cluster must not replace a cluster that has served clients, unless an operator has just created it by a restore or by `--force-new-cluster`.
     const isDeliberateReplacement = ({ lineage }: MemberNotice): boolean =>
       lineage.restoredIndex !== undefined &&
       !this.#concurrentClusters.has(identityText(lineage)) &&
       !supersedes(ownLineage, lineage);
-    const mayLeave =
+    const maySwitchCluster =
       ownNotices.length === 0 &&
       (!this.#hasHadLeader ||
         this.options.followsUnrelated === true ||
-        others.every(isDeliberateReplacement));
-    const next =
-      successor ?? (mayLeave && this.#round >= MISSED_ROUNDS_MAX ? commonCluster(others) : undefined);
+        otherClusterNotices.every(isDeliberateReplacement));
+    const nextCluster =
+      replacementCluster ?? (maySwitchCluster && this.#pollingRound >= MISSED_ROUNDS_MAX ? commonCluster(otherClusterNotices) : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
-    if (next !== undefined && replaced !== undefined) {
+    if (nextCluster !== undefined && replaced !== undefined) {
       this.#isReplaced = true;
-      return replaced(next, successor !== undefined);
+      return replaced(nextCluster, replacementCluster !== undefined);
     }
-    const restart = replaced === undefined ? "" : " Restart it if you choose the other one.";
+    const restartAdvice = replaced === undefined ? "" : " Restart it if you choose the other one.";
     // The member names tell the clusters apart, because both may have the same id.
     const memberNames = ownNotices.map(({ name }) => name).sort();
-    const ownNames = ownNotices.length === 0 ? "" : `, that of ${memberNames.join(", ")}`;
-    this.#report(
-      others,
-      `This process serves cluster ${hexId(clusterIdentity.clusterId)}${ownNames}.${restart}`,
+    const ownMembersText = ownNotices.length === 0 ? "" : `, that of ${memberNames.join(", ")}`;
+    this.#reportOtherClusters(
+      otherClusterNotices,
+      `This process serves cluster ${hexId(clusterIdentity.clusterId)}${ownMembersText}.${restartAdvice}`,
       ownNotices.length === 0 && replaced !== undefined
         ? "No member of this process's cluster answers. If the other cluster has replaced it, as after a restore, only restart this process. "
         : "",
     );
   }
 
-  /**
-   * Returns the notices among which the cluster is chosen. It prefers the home member, and then members with
-   * a leader. A member without a leader will do, because it still serves status and stale reads.
-   */
+  /** Returns the leader notices from which the cluster is chosen. The service's home member is preferred, and then members that know a leader. A member without a leader is acceptable, because it still serves status requests and stale reads. */
   #preferredNotices(notices: readonly MemberNotice[]): readonly MemberNotice[] {
-    const live = withoutSuperseded(notices);
+    const notSuperseded = withoutSuperseded(notices);
     const { homeMember, homeName } = this.options;
-    const byId = live.filter(({ sender }) => sender === homeMember);
-    const homeNotices = byId.length > 0 ? byId : live.filter(({ name }) => name === homeName);
-    const candidates = homeNotices.length > 0 ? homeNotices : live;
+    const noticesWithHomeId = notSuperseded.filter(({ sender }) => sender === homeMember);
+    const homeNotices = noticesWithHomeId.length > 0 ? noticesWithHomeId : notSuperseded.filter(({ name }) => name === homeName);
+    const candidates = homeNotices.length > 0 ? homeNotices : notSuperseded;
     const withLeader = candidates.filter(({ hasLeader }) => hasLeader);
     return withLeader.length > 0 ? withLeader : candidates;
   }
 
-  #report(others: readonly MemberNotice[], consequence: string, firstAdvice = ""): void {
+  #reportOtherClusters(otherClusterNotices: readonly MemberNotice[], consequence: string, firstAdvice = ""): void {
     const { logger } = this.dependencies;
-    const names = others.map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`).sort();
+    const names = otherClusterNotices.map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`).sort();
     const remedy =
       names.length === 0
         ? undefined
         : `${firstAdvice}${remedyText({ kind: "choose-cluster" })} ${consequence}`;
-    this.#fault = remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
-    if (remedy === this.#remedy) return;
-    this.#remedy = remedy;
+    this.#conflictDescription = remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
+    if (remedy === this.#loggedRemedy) return;
+    this.#loggedRemedy = remedy;
     if (remedy === undefined) logger.info("the other cluster is gone");
     else
       logger.error("TWO CLUSTERS: another cluster of the same name runs, with other data", {
@@ -253,7 +236,7 @@ export class ClusterBinding implements ClusterScope {
   }
 }
 
-/** Returns the members whose cluster no other one supersedes. */
+/** Returns the notices of the members whose cluster has not been replaced by another member's cluster. */
 function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   const lineageOf = ({ lineage }: MemberNotice): Lineage =>
     reportedLineage(members.filter((member) => isSameCluster(member.lineage, lineage)))!;
@@ -261,17 +244,14 @@ function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
-/**
- * Returns the lineage of these members of one cluster. Not all of them may know yet that it has outlived a
- * successor.
- */
+/** Returns the lineage (identity and ancestors) that the members of one cluster report. If the cluster has outlived a cluster that was created to replace it, some members may not know that yet. So a lineage that records this fact is preferred. */
 function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }
 
-/** Returns the cluster of these members, if they all have the same. */
+/** Returns the cluster of these members, or `undefined` if they belong to different clusters. */
 function commonCluster(members: readonly MemberNotice[]): ClusterIdentity | undefined {
-  // A lineage without a mark matches every mark, so it can't show that two others differ.
-  const first = (members.find(({ lineage }) => lineage.mark !== undefined) ?? members[0])?.lineage;
-  return first && members.every(({ lineage }) => isSameCluster(lineage, first)) ? first : undefined;
+  // `mark` is a nonce that distinguishes clusters with the same id. A lineage without the nonce matches every nonce, so compare against a lineage that has it.
+  const referenceLineage = (members.find(({ lineage }) => lineage.mark !== undefined) ?? members[0])?.lineage;
+  return referenceLineage && members.every(({ lineage }) => isSameCluster(lineage, referenceLineage)) ? referenceLineage : undefined;
 }

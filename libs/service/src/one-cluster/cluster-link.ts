@@ -25,10 +25,7 @@ export interface ClusterScope {
   onLeaderSeen?(): void;
 }
 
-/**
- * The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no
- * cluster yet sends none.
- */
+/** The NATS header that names the sender's cluster: `<cluster id>[ <nonce>]`, in hexadecimal. The nonce is the lineage's `mark`. A sender that knows no cluster yet omits the header. */
 const CLUSTER_HEADER = "Quorate-History";
 const CLUSTER_HEADER_FORMAT = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
 /**
@@ -43,9 +40,9 @@ const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
  * Isolates a service from other clusters of the same name, which have the same subjects and may have the same
  * member ids.
  *
- * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may
+ * @param isNode True for a raft-node. A raft-node warns about other clusters, so it receives their leader notices, and may
  *   request their members' status.
- * @param directLink Its messages need no cluster header, because only a message with the header can open a
+ * @param directLink Messages over a direct link need no cluster header, because only a message with the header can open a
  *   direct connection. So a put costs nothing extra.
  */
 export function withinCluster(
@@ -101,9 +98,9 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     if (this.isNode || !LEADER_SUBJECT.test(subject)) return this.link.subscribe(subject, queue, receive);
     return this.link.subscribe(subject, queue, (message) => {
       const { lineage, leader } = tryDecode(decodeLeaderNotice, message.payload) ?? {};
-      // An empty message asks for notices, and names no cluster.
+      // An empty message is a request for leader notices. It names no cluster, so it is passed on.
       if (lineage === undefined) return receive(message);
-      if (this.scope.isChoosing === true || !this.#accepts(lineage)) return;
+      if (this.scope.isChoosing === true || !this.#acceptsCluster(lineage)) return;
       if (leader !== undefined) this.scope.onLeaderSeen?.();
       receive(message);
     });
@@ -121,7 +118,7 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     const { [CLUSTER_HEADER]: senderCluster, ...otherHeaders } = message.headers;
     if (
       senderCluster !== this.#clusterHeader?.[CLUSTER_HEADER] &&
-      !this.#accepts(parseIdentity(senderCluster))
+      !this.#acceptsCluster(parseIdentity(senderCluster))
     )
       return;
     // The cluster header is removed, because receivers treat any message with headers as traced.
@@ -130,14 +127,14 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     receive({ subject, payload, reply, headers, noResponders: false });
   }
 
-  #accepts(other: ClusterIdentity | undefined): boolean {
+  #acceptsCluster(senderIdentity: ClusterIdentity | undefined): boolean {
     const { clusterIdentity } = this.scope;
-    return clusterIdentity === undefined || (other !== undefined && isSameCluster(clusterIdentity, other));
+    return clusterIdentity === undefined || (senderIdentity !== undefined && isSameCluster(clusterIdentity, senderIdentity));
   }
 }
 
 function parseIdentity(headerValue = ""): ClusterIdentity | undefined {
-  const [, clusterId, mark] = CLUSTER_HEADER_FORMAT.exec(headerValue) ?? [];
+  const [, clusterId, nonceHex] = CLUSTER_HEADER_FORMAT.exec(headerValue) ?? [];
   if (clusterId === undefined) return undefined;
-  return { clusterId: BigInt(`0x${clusterId}`), mark: mark === undefined ? undefined : parseInt(mark, 16) };
+  return { clusterId: BigInt(`0x${clusterId}`), mark: nonceHex === undefined ? undefined : parseInt(nonceHex, 16) };
 }

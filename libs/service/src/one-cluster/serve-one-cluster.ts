@@ -16,7 +16,7 @@ export async function serveOneCluster(
   start: (binding: ClusterBinding, isUnrelated: boolean) => Promise<RunningService>,
 ): Promise<RunningService> {
   let isStopped = false;
-  const replaced = (clusterIdentity: ClusterIdentity, isSuccessor: boolean): void => {
+  const onClusterReplaced = (clusterIdentity: ClusterIdentity, isSuccessor: boolean): void => {
     if (isStopped) return;
     logger.warn(
       isSuccessor
@@ -24,20 +24,20 @@ export async function serveOneCluster(
         : "the cluster is silent, and another one of the same name has a leader: starting again for that one",
       { clusterId: clusterIdentity.clusterId },
     );
-    running = running
+    runningService = runningService
       .then((previous) => previous.stop())
       .then(() => start(createBinding(clusterIdentity), !isSuccessor));
-    running.catch((error: unknown) => failed(asError(error)));
+    runningService.catch((error: unknown) => failed(asError(error)));
   };
   const createBinding = (clusterIdentity?: ClusterIdentity): ClusterBinding =>
-    new ClusterBinding({ ...options, clusterIdentity }, { clock: systemClock, logger, replaced });
-  let running = start(createBinding(), false);
-  const { clientUrls } = await running;
+    new ClusterBinding({ ...options, clusterIdentity }, { clock: systemClock, logger, replaced: onClusterReplaced });
+  let runningService = start(createBinding(), false);
+  const { clientUrls } = await runningService;
   return {
     ...(clientUrls && { clientUrls }),
     stop: async () => {
       isStopped = true;
-      await (await running).stop();
+      await (await runningService).stop();
     },
   };
 }

@@ -25,17 +25,11 @@ import {
 } from "./membership";
 import { afterOldFailover, CLUSTER_VERSION_MIN, rulesForVersion } from "../migrations/old-rules";
 
-/** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
+/** How many ids of membership changes are remembered, to detect retries. Changes are rare, and a retry comes within seconds. */
 const REMEMBERED_CHANGES = 64;
-/**
- * How many departures are remembered: more than the highest `--auto-heal-limit`. A replaced member that is no
- * longer listed can't rejoin automatically.
- */
+/** How many departures (records of members that left or were replaced) are remembered: more than the highest `--auto-heal-limit`. A replaced member whose record was dropped can't rejoin automatically. */
 const REMEMBERED_DEPARTURES = 512;
-/**
- * How many former witness keys are remembered. Their objects are deleted within seconds, unless a voter or
- * the witness store is down.
- */
+/** How many keys of former witness objects are remembered, so that these objects can be deleted. That happens within seconds, unless a voter or the witness store is down. */
 const REMEMBERED_WITNESS_KEYS = 4;
 
 export type MembershipResult =
@@ -67,22 +61,22 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
   if (change.kind === "found") return bootstrap(membership, change.clusterId, change.members);
   if (change.kind === "refound") return forceNewCluster(membership, change);
   if (change.kind === "recover") return { ok: true, membership: applyRecovery(membership, change) };
-  if (!membership.isBootstrapped) return failed("membership-unsettled");
+  if (!membership.isBootstrapped) return membershipFailure("membership-unsettled");
   switch (change.kind) {
     case "add":
-      return add(membership, change);
+      return addMember(membership, change);
     case "promote":
-      if (findMember(membership, change.id) === undefined) return failed("member-not-found");
+      if (findMember(membership, change.id) === undefined) return membershipFailure("member-not-found");
       return reconfigure(membership, { kind: "promote", member: change.id });
     case "remove":
-      if (findMember(membership, change.id) === undefined) return failed("member-not-found");
+      if (findMember(membership, change.id) === undefined) return membershipFailure("member-not-found");
       return reconfigure(membership, { kind: "remove", member: change.id });
     case "replace":
-      return replace(membership, change.id, change.by);
+      return replaceMember(membership, change.id, change.by);
     case "admit":
-      return admit(membership, change);
+      return admitLearner(membership, change);
     case "displace":
-      return displace(membership, change);
+      return replaceVoterWithSpare(membership, change);
     case "leave":
       return recordDeparture(membership, change.id, { why: "left", at: change.at }, (withDeparture) =>
         reconfigure(withDeparture, { kind: "remove", member: change.id }),
@@ -90,20 +84,20 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
     case "switch":
       return switchVoters(membership, change.voters);
     case "failover": {
-      const after = afterOldFailover(membership, change, withOnlyVoter);
-      return after === undefined ? failed("member-not-found") : { ok: true, membership: after };
+      const membershipAfterFailover = afterOldFailover(membership, change, withOnlyVoter);
+      return membershipAfterFailover === undefined ? membershipFailure("member-not-found") : { ok: true, membership: membershipAfterFailover };
     }
     case "witness":
       return setWitness(membership, change);
     case "update": {
       const member = findMember(membership, change.id);
-      if (member === undefined) return failed("member-not-found");
-      if (urlsInUse(membership, change.peerUrls, change.id)) return failed("peer-urls-exist");
+      if (member === undefined) return membershipFailure("member-not-found");
+      if (urlsInUse(membership, change.peerUrls, change.id)) return membershipFailure("peer-urls-exist");
       return { ok: true, membership: withMember(membership, { ...member, peerUrls: change.peerUrls }) };
     }
     case "publish": {
       const member = findMember(membership, change.id);
-      if (member === undefined) return failed("member-not-found");
+      if (member === undefined) return membershipFailure("member-not-found");
       return {
         ok: true,
         membership: withMember(membership, withPublishedAttributes(member, membership, change)),
@@ -133,7 +127,7 @@ function bootstrap(
   members: readonly ClusterMember[],
 ): MembershipResult {
   if (membership.isBootstrapped) return { ok: true, membership };
-  if (members.length === 0) return failed("no-voters-left");
+  if (members.length === 0) return membershipFailure("no-voters-left");
   const sorted = sortedById(members);
   const configuration: Configuration = { incoming: sorted.map(({ id }) => id), outgoing: [], learners: [] };
   return {
@@ -148,10 +142,9 @@ function forceNewCluster(
   { clusterId, member, jumps }: Extract<MembershipChange, { kind: "refound" }>,
 ): MembershipResult {
   const survivor = findMember(membership, member.id) ?? member;
-  const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
+  const otherMemberIds = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const withoutWitnessKeys = retireWitnessKeys(membership);
-  // Data at another address may be a copy for staging. It must not delete the witness objects, which the
-  // original cluster still needs.
+  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy =
     survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
@@ -165,40 +158,40 @@ function forceNewCluster(
       isBootstrapped: true,
       clusterId,
       members: [asVoter(survivor)],
-      removed: sortedIds([...membership.removed.filter((id) => id !== survivor.id), ...others]),
+      removed: sortedIds([...membership.removed.filter((id) => id !== survivor.id), ...otherMemberIds]),
       configuration: { incoming: [survivor.id], outgoing: [], learners: [] },
     },
   };
 }
 
-function add(
+function addMember(
   membership: Membership,
   { member, role, learnersMax }: Extract<MembershipChange, { kind: "add" }>,
 ): MembershipResult {
-  if (membership.removed.includes(member.id)) return failed("member-not-found");
-  if (findMember(membership, member.id) !== undefined) return failed("member-exists");
-  if (urlsInUse(membership, member.peerUrls)) return failed("peer-urls-exist");
+  if (membership.removed.includes(member.id)) return membershipFailure("member-not-found");
+  if (findMember(membership, member.id) !== undefined) return membershipFailure("member-exists");
+  if (urlsInUse(membership, member.peerUrls)) return membershipFailure("peer-urls-exist");
   const isWithinLimit: ByRole<boolean> = {
     voter: true,
     learner: membership.configuration.learners.length - standbysOf(membership).length < learnersMax,
   };
-  if (!isWithinLimit[role]) return failed("too-many-learners");
+  if (!isWithinLimit[role]) return membershipFailure("too-many-learners");
   return reconfigure(withMember(membership, member), { kind: ADD_CHANGE_BY_ROLE[role], member: member.id });
 }
 
-function replace(membership: Membership, id: MemberId, by: ClusterMember): MembershipResult {
-  if (membership.removed.includes(by.id) || findMember(membership, id) === undefined)
-    return failed("member-not-found");
-  const existing = findMember(membership, by.id);
-  if (existing === undefined && urlsInUse(membership, by.peerUrls)) return failed("peer-urls-exist");
-  return reconfigure(withMember(membership, existing ?? by), { kind: "replace", member: id, by: by.id });
+function replaceMember(membership: Membership, id: MemberId, replacement: ClusterMember): MembershipResult {
+  if (membership.removed.includes(replacement.id) || findMember(membership, id) === undefined)
+    return membershipFailure("member-not-found");
+  const existing = findMember(membership, replacement.id);
+  if (existing === undefined && urlsInUse(membership, replacement.peerUrls)) return membershipFailure("peer-urls-exist");
+  return reconfigure(withMember(membership, existing ?? replacement), { kind: "replace", member: id, by: replacement.id });
 }
 
-function admit(
+function admitLearner(
   membership: Membership,
   { member, former, at }: Extract<HealingChange, { kind: "admit" }>,
 ): MembershipResult {
-  if (membership.removed.includes(member.id)) return failed("member-not-found");
+  if (membership.removed.includes(member.id)) return membershipFailure("member-not-found");
   const addLearner = (target: Membership): MembershipResult =>
     reconfigure(withMember(target, member), { kind: "add-learner", member: member.id });
   if (former === undefined) return addLearner(membership);
@@ -209,15 +202,12 @@ function admit(
   });
 }
 
-/**
- * Replaces an unresponsive voter by a spare. A learner that was to replace the same voter becomes a spare, or
- * the cluster would grow.
- */
-function displace(
+/** Replaces an unresponsive voter with a spare. If a joining learner was meant to replace the same voter, that learner becomes a spare. Otherwise its promotion would enlarge the cluster. */
+function replaceVoterWithSpare(
   membership: Membership,
   { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
 ): MembershipResult {
-  if (findMember(membership, by)?.standing !== "spare") return failed("member-not-learner");
+  if (findMember(membership, by)?.standing !== "spare") return membershipFailure("member-not-learner");
   const members = membership.members.map((member): ClusterMember =>
     member.replaces === id ? { ...asVoter(member), standing: "spare" } : member,
   );
@@ -226,24 +216,21 @@ function displace(
   );
 }
 
-/**
- * Makes `voters` the only voters. The former voters become standbys now, so that "leave-joint" keeps them,
- * whichever leader adds it.
- */
+/** Makes `voters` the only voters. The former voters are marked as standbys now, so that the "leave-joint" entry keeps them as learners, whichever leader appends that entry. */
 function switchVoters(
   { interimVoter, ...membership }: Membership,
   voters: readonly MemberId[],
 ): MembershipResult {
-  // When only the interim voter leaves, members that have yet to follow the failover stay eligible to vote.
-  const endsInterim = membership.configuration.incoming.every(
+  // The interim voter is the source of a failover, which votes only until the intended voters have taken over. If this switch only demotes the interim voter, members that have not yet rejoined after the failover stay eligible to vote.
+  const onlyDemotesInterimVoter = membership.configuration.incoming.every(
     (id) => voters.includes(id) === (id !== interimVoter),
   );
-  const isLeaving = (member: ClusterMember): boolean =>
-    interimVoter !== undefined && endsInterim
+  const becomesStandbyNow = (member: ClusterMember): boolean =>
+    interimVoter !== undefined && onlyDemotesInterimVoter
       ? member.id === interimVoter
       : votesWithItsSite(membership, member);
   const members = membership.members.map((member): ClusterMember =>
-    isLeaving(member) ? { ...asVoter(member), standing: "standby" } : member,
+    becomesStandbyNow(member) ? { ...asVoter(member), standing: "standby" } : member,
   );
   return reconfigure({ ...membership, members }, { kind: "switch", voters });
 }
@@ -253,18 +240,15 @@ function setWitness(
   { address, object }: Extract<MembershipChange, { kind: "witness" }>,
 ): MembershipResult {
   const { incoming, incomingObject } = membership.configuration;
-  const updated = {
+  const updatedMembership = {
     ...membership,
     witness: { address, formerObjects: membership.witness?.formerObjects ?? [] },
   };
-  if ((incomingObject ?? object) === undefined) return { ok: true, membership: updated };
-  return reconfigure(updated, { kind: "switch", voters: incoming }, object);
+  if ((incomingObject ?? object) === undefined) return { ok: true, membership: updatedMembership };
+  return reconfigure(updatedMembership, { kind: "switch", voters: incoming }, object);
 }
 
-/**
- * Marks all witness keys of a replaced cluster as former ones, so that the new cluster deletes their objects.
- * Half of the former voters could otherwise claim one, and serve stale data.
- */
+/** Marks all witness keys of a replaced cluster as former keys, so that the new cluster deletes their objects. Half of the former voters could otherwise claim such an object, and serve stale data. */
 function retireWitnessKeys(membership: Membership): Membership {
   const { witness, configuration } = membership;
   if (witness === undefined) return membership;
@@ -286,31 +270,26 @@ function retireOutgoingWitnessKey(membership: Membership): Membership {
   return { ...membership, witness: { ...witness, formerObjects } };
 }
 
-/**
- * Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says
- * who votes. Any other cluster lists only the source, so that the operator can add new members at once. Its
- * former members don't count as removed, because they may rejoin with their ids and data.
- */
+/** Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says who will vote. Any other cluster lists only the source (the member that the recovery starts from), so that the operator can add new members at once. The former members don't count as removed, because they may rejoin with their ids and data. */
 function applyRecovery(
-  // A pending revision jump is dropped, because the recovery makes a jump of its own.
-  { jumpAbove: _pendingJump, ...former }: Membership,
+  // A pending revision jump is dropped, because the recovery raises the revision itself.
+  { jumpAbove: _pendingJump, ...formerMembership }: Membership,
   { clusterId, member, sites }: Extract<MembershipChange, { kind: "recover" }>,
 ): Membership {
-  const listed = findMember(former, member.id) ?? member;
-  const source = member.peerUrls.length > 0 ? { ...listed, peerUrls: member.peerUrls } : listed;
-  const others =
-    sites.length + standbysOf(former).length > 0 ? former.members.filter((other) => other !== listed) : [];
-  const standbys = standbysOf(former);
+  const listedSource = findMember(formerMembership, member.id) ?? member;
+  const source = member.peerUrls.length > 0 ? { ...listedSource, peerUrls: member.peerUrls } : listedSource;
+  const otherMembers =
+    sites.length + standbysOf(formerMembership).length > 0 ? formerMembership.members.filter((other) => other !== listedSource) : [];
+  const standbys = standbysOf(formerMembership);
   const votingSites: readonly (string | undefined)[] = sites.length > 0 ? sites : [source.site];
-  const keepsVoters = sites.length === 0 && !standbys.includes(listed);
+  const keepsVoters = sites.length === 0 && !standbys.includes(listedSource);
   const shallVote = (candidate: ClusterMember): boolean =>
     keepsVoters
-      ? !standbys.includes(candidate) && candidate.id !== former.interimVoter
+      ? !standbys.includes(candidate) && candidate.id !== formerMembership.interimVoter
       : votingSites.includes(candidate.site);
-  const membership = withOnlyVoter({ ...former, members: [source, ...others] }, source, shallVote);
-  // Data at another address may be a copy for staging. It must not delete the witness objects, which the
-  // original cluster still needs.
-  const mayBeCopy = !listed.peerUrls.some((url) => source.peerUrls.includes(url));
+  const membership = withOnlyVoter({ ...formerMembership, members: [source, ...otherMembers] }, source, shallVote);
+  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
+  const mayBeCopy = !listedSource.peerUrls.some((url) => source.peerUrls.includes(url));
   return {
     ...membership,
     ...(mayBeCopy && membership.witness && { witness: { formerObjects: [] } }),
@@ -318,24 +297,20 @@ function applyRecovery(
     clusterId,
     isUnused: true,
     interimVoter: shallVote(source) ? undefined : source.id,
-    clusterVersion: Math.max(former.clusterVersion, CLUSTER_VERSION_MIN),
+    clusterVersion: Math.max(formerMembership.clusterVersion, CLUSTER_VERSION_MIN),
     removed: membership.removed.filter((id) => id !== source.id),
   };
 }
 
-/**
- * Makes one member the only voter, so that the recovery is decided on one disk. Healing promotes the others
- * as they rejoin. Former voters that shall not vote stay listed as standbys, which is their role if they
- * return.
- */
+/** Makes `source` the only voter, so that the recovery is committed on one disk. Auto-healing promotes the other members as they rejoin. Former voters that shall not vote stay listed as standbys, in case they return. */
 function withOnlyVoter(
   membership: Membership,
   source: ClusterMember,
   shallVote: (member: ClusterMember) => boolean,
 ): Membership {
-  const leaving = membership.members.filter((member) => isDroppedByRecovery(member, source, membership));
+  const droppedMembers = membership.members.filter((member) => isDroppedByRecovery(member, source, membership));
   const learners = sortedById(membership.members)
-    .filter((member) => member !== source && !leaving.includes(member))
+    .filter((member) => member !== source && !droppedMembers.includes(member))
     .map((member): ClusterMember =>
       votesWithItsSite(membership, member) || member.replaces !== undefined
         ? { ...asVoter(member), standing: shallVote(member) ? "joining" : "standby" }
@@ -344,15 +319,12 @@ function withOnlyVoter(
   return {
     ...retireWitnessKeys(membership),
     members: sortedById([asVoter(source), ...learners]),
-    removed: sortedIds([...membership.removed, ...leaving.map((member) => member.id)]),
+    removed: sortedIds([...membership.removed, ...droppedMembers.map((member) => member.id)]),
     configuration: { incoming: [source.id], outgoing: [], learners: learners.map((member) => member.id) },
   };
 }
 
-/**
- * True if a recovery drops this member because a replacement was unfinished. An unfinished replacement has
- * two members for one seat. The successor keeps the seat, unless the other member is the recovery's source.
- */
+/** True if a recovery drops this member because it was part of an unfinished replacement. In such a replacement, an old and a new member are both listed for one vote. The new member is kept, unless the recovery starts from the old member. */
 function isDroppedByRecovery(
   member: ClusterMember,
   source: ClusterMember,
@@ -361,15 +333,15 @@ function isDroppedByRecovery(
   if (member === source) return false;
   const isOutgoing = ({ id, standing }: ClusterMember): boolean =>
     configuration.outgoing.includes(id) && !configuration.incoming.includes(id) && standing === undefined;
-  const succeedsSource =
+  const replacesSource =
     member.replaces === source.id ||
     (isOutgoing(source) &&
       !configuration.outgoing.includes(member.id) &&
       configuration.incoming.includes(member.id));
-  return succeedsSource || isOutgoing(member) || members.some(({ replaces }) => replaces === member.id);
+  return replacesSource || isOutgoing(member) || members.some(({ replaces }) => replaces === member.id);
 }
 
-/** Records the departure of `id`, and then applies `change` to the result. */
+/** Records that the member `id` has left or was replaced, and then applies `change` to the result. */
 function recordDeparture(
   membership: Membership,
   id: MemberId,
@@ -377,7 +349,7 @@ function recordDeparture(
   change: (withDeparture: Membership) => MembershipResult,
 ): MembershipResult {
   const member = findMember(membership, id);
-  if (member === undefined) return failed("member-not-found");
+  if (member === undefined) return membershipFailure("member-not-found");
   const departures = [...(membership.departures ?? []), { id, name: member.name, why, at }];
   return change({ ...membership, departures: departures.slice(-REMEMBERED_DEPARTURES) });
 }
@@ -393,19 +365,19 @@ function reconfigure(
   witnessKey?: string,
 ): MembershipResult {
   const result = changeConfiguration(membership.configuration, change, witnessKey);
-  if (!result.ok) return failed(MEMBERSHIP_ERROR_CODES[result.error]);
+  if (!result.ok) return membershipFailure(MEMBERSHIP_ERROR_CODES[result.error]);
   const { configuration } = result;
-  const staying = new Set(membersOf(configuration));
-  const leaving = membership.members.filter(({ id }) => !staying.has(id)).map(({ id }) => id);
+  const remainingIds = new Set(membersOf(configuration));
+  const removedIds = membership.members.filter(({ id }) => !remainingIds.has(id)).map(({ id }) => id);
   return {
     ok: true,
     membership: {
       ...membership,
       configuration,
       members: membership.members
-        .filter(({ id }) => staying.has(id))
+        .filter(({ id }) => remainingIds.has(id))
         .map((member) => (configuration.incoming.includes(member.id) ? asVoter(member) : member)),
-      removed: sortedIds([...membership.removed, ...leaving]),
+      removed: sortedIds([...membership.removed, ...removedIds]),
     },
   };
 }
@@ -427,15 +399,15 @@ type PublishedAttributes = Omit<Extract<MembershipChange, { kind: "publish" }>, 
  * nothing.
  */
 export function isPublished(attributes: PublishedAttributes, membership: Membership): boolean {
-  const current = findMember(membership, attributes.id);
-  if (current === undefined) return false;
-  const desired = withPublishedAttributes(current, membership, attributes);
+  const currentMember = findMember(membership, attributes.id);
+  if (currentMember === undefined) return false;
+  const desiredMember = withPublishedAttributes(currentMember, membership, attributes);
   return (
-    current.name === desired.name &&
-    current.clientUrls.join() === desired.clientUrls.join() &&
-    current.clusterVersionMax === desired.clusterVersionMax &&
-    current.site === desired.site &&
-    current.standing === desired.standing
+    currentMember.name === desiredMember.name &&
+    currentMember.clientUrls.join() === desiredMember.clientUrls.join() &&
+    currentMember.clusterVersionMax === desiredMember.clusterVersionMax &&
+    currentMember.site === desiredMember.site &&
+    currentMember.standing === desiredMember.standing
   );
 }
 
@@ -459,9 +431,9 @@ function findMember(membership: Membership, id: MemberId): ClusterMember | undef
   return membership.members.find((member) => member.id === id);
 }
 
-function urlsInUse(membership: Membership, urls: readonly string[], except?: MemberId): boolean {
+function urlsInUse(membership: Membership, urls: readonly string[], exceptMemberId?: MemberId): boolean {
   return membership.members.some(
-    ({ id, peerUrls }) => id !== except && peerUrls.some((url) => urls.includes(url)),
+    ({ id, peerUrls }) => id !== exceptMemberId && peerUrls.some((url) => urls.includes(url)),
   );
 }
 
@@ -478,6 +450,6 @@ function sortedIds(ids: readonly MemberId[]): MemberId[] {
   return [...ids].sort((a, b) => (a < b ? -1 : 1));
 }
 
-function failed(code: MembershipError["code"]): MembershipResult {
+function membershipFailure(code: MembershipError["code"]): MembershipResult {
   return { ok: false, error: { code } };
 }

@@ -24,7 +24,7 @@ import { CLUSTER_VERSION_FIRST, rulesForVersion } from "../migrations/old-rules"
  */
 const MEMBERSHIP_ROW_KEY = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
-const FORMAT = 2;
+const FORMAT_WITH_VERSION = 2;
 export const FORMAT_WITH_JUMP = 3;
 
 interface MembershipRow {
@@ -48,8 +48,7 @@ interface MembershipRow {
 }
 
 /**
- * Loads the membership. A new store has none, and the next leader then writes the initial members into the
- * log.
+ * Loads the membership. A new store has no membership row, and the next leader then writes the initial members into the log.
  *
  * @throws {UnsupportedVersionError} The cluster is at a version above `clusterVersionMax`.
  */
@@ -65,16 +64,12 @@ export function storeMembership(batch: StateBatch, membership: Membership): void
   batch.put("meta", MEMBERSHIP_ROW_KEY, encodeMembership(membership));
 }
 
-/**
- * Encodes the membership as its row of `meta`. The cluster must be bootstrapped.
- *
- * @param membership Must be founded.
- */
+/** Encodes the membership as its row of `meta`. The cluster must be bootstrapped. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const { clusterId, clusterVersion, members, removed, configuration, changes, departures, witness } =
     membership;
   const { storesVersions } = rulesForVersion(clusterVersion);
-  const usualFormat = storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION;
+  const usualFormat = storesVersions ? FORMAT_WITH_VERSION : FORMAT_WITHOUT_VERSION;
   const row: MembershipRow = {
     format: hasPendingRevisionJump(membership) ? FORMAT_WITH_JUMP : usualFormat,
     cluster: hexId(clusterId),

@@ -14,10 +14,7 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** From `--site`, if published. */
   readonly site?: string;
-  /**
-   * What healing plans for a learner, or for a voter that a switch is demoting. A plain learner that an
-   * operator added has none, and healing leaves it alone.
-   */
+  /** What auto-healing plans for a learner, or for a voter that a switchover is demoting. A plain learner that an operator added has no such plan, and auto-healing leaves it alone. */
   readonly standing?: Standing;
   /**
    * The voter that this joining learner will replace. That member stays a voter until then. A spare with this
@@ -26,7 +23,7 @@ export interface ClusterMember {
   readonly replaces?: MemberId;
 }
 
-/** A record of a member that has left or that healing has replaced. */
+/** A record of a member that has left the cluster, or that auto-healing has replaced. */
 export interface Departure {
   readonly id: MemberId;
   readonly name: string;
@@ -47,7 +44,7 @@ export interface Membership {
   /** False until the entry with the initial members is applied. */
   readonly isBootstrapped: boolean;
   readonly clusterId: bigint;
-  /** Decides by which rules entries are applied. It never falls. See `cluster-version.ts`. */
+  /** The cluster version, which decides by which rules entries are applied. The version never decreases. See `cluster-version.ts`. */
   readonly clusterVersion: number;
   /** Ascending by id. */
   readonly members: readonly ClusterMember[];
@@ -59,28 +56,15 @@ export interface Membership {
   readonly configuration: Configuration;
   /** Ids of the newest changes, oldest first. A repeated change has no effect. */
   readonly changes: readonly bigint[];
-  /**
-   * The most recent departures, oldest first. They limit how often a member is replaced, and decide who may
-   * rejoin.
-   */
+  /** The most recent records of members that left or were replaced, oldest first. These records limit how often auto-healing replaces a member, and decide which members may rejoin. */
   readonly departures?: readonly Departure[];
   /** Missing until a witness is set, and after a restore. */
   readonly witness?: WitnessSetting;
-  /**
-   * Set from a recovery until a client's first write. Until then the recovery can be cancelled without a
-   * loss.
-   */
+  /** Set by a recovery, and cleared by the first write of a client. While it is set, the recovery can be cancelled without losing data. */
   readonly isUnused?: true | undefined;
-  /**
-   * The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others
-   * vote.
-   */
+  /** The member that a failover started from, if its site is not meant to vote. This member votes only temporarily, and becomes a standby once the intended voters vote. */
   readonly interimVoter?: MemberId | undefined;
-  /**
-   * Marks a pending revision jump. It is set from a restore or `--force-new-cluster` until the entry "jump".
-   * The jump must land above this revision, and above the store's. Members that were restored minutes apart
-   * may have seen different backups. So the number may differ between members, and only the leader's counts.
-   */
+  /** Set while a revision jump is pending: the cluster must skip the revisions that lost writes may have used. A restore or `--force-new-cluster` sets this field, and the entry "jump" clears it. The new revision must be above this value and above the store's revision. Members that were restored minutes apart may have seen different backups. So the value may differ between members, and only the leader's value counts. */
   readonly jumpAbove?: number | undefined;
 }
 
@@ -92,26 +76,16 @@ export function hasEverStarted({ clientUrls, clusterVersionMax }: ClusterMember)
   return clientUrls.length > 0 || clusterVersionMax !== undefined;
 }
 
-/**
- * Whether a revision jump is pending. Clients may then know the next revisions from writes that were lost, so
- * the state must not be served.
- */
+/** Whether the cluster must still skip ahead to a new revision after a restore or `--force-new-cluster`. Until then the state must not be served, because clients may know the next revisions from writes that were lost. */
 export function hasPendingRevisionJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;
 }
 
 /** The membership's data about the witness, besides the witness keys in its configuration. */
 export interface WitnessSetting {
-  /**
-   * The address of the witness store, in which new objects are created. It is empty if an operator has
-   * removed the witness, and `--witness` doesn't bring it back then. It is `undefined` after
-   * `--force-new-cluster` or a failover, and `--witness` then decides again.
-   */
+  /** The address of the witness store, in which new witness objects are created. An empty string means that an operator has removed the witness, and `--witness` is then ignored. `undefined` is set by `--force-new-cluster` or a failover, and `--witness` then takes effect again. */
   readonly address?: string | undefined;
-  /**
-   * The most recent witness keys that the voters no longer use, oldest first. They are replicated, because
-   * any later leader may be the one that can delete their objects.
-   */
+  /** The keys of the most recent witness objects that the voters no longer use, oldest first. The keys are replicated, because deleting the objects may fall to any later leader. */
   readonly formerObjects: readonly string[];
 }
 
@@ -143,10 +117,7 @@ export type MembershipChange =
       readonly kind: "add";
       readonly member: ClusterMember;
       readonly role: MemberRole;
-      /**
-       * The request is refused if there are already this many learners. It is the proposer's option, so that
-       * all members decide alike.
-       */
+      /** The request is refused if there are already this many learners. The proposer copies its own setting into the request, so that all members decide alike. */
       readonly learnersMax: number;
     }
   | { readonly kind: "promote"; readonly id: MemberId }
@@ -154,10 +125,7 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /**
-   * Sets the attributes that a member publishes. Its `--standby` applies only if it is a learner without a
-   * `standing`.
-   */
+  /** Sets the attributes that a member publishes about itself. The member's `--standby` flag applies only if the member is a learner without a `standing`. */
   | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
@@ -176,7 +144,7 @@ export type MembershipChange =
       readonly kind: "refound";
       readonly clusterId: bigint;
       readonly member: ClusterMember;
-      /** If set, the new cluster must make a revision jump before it serves. */
+      /** If set, the new cluster must skip ahead to a new revision (the entry "jump") before it serves. */
       readonly jumps?: true;
     }
   /**
@@ -184,11 +152,7 @@ export type MembershipChange =
    * everything before it is compacted. Without a pending jump the entry has no effect.
    */
   | { readonly kind: "jump"; readonly revision: number }
-  /**
-   * A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first.
-   * Like "refound", it is written into that member's log, and never proposed. The members at `sites` become
-   * voters as they rejoin. Without sites, the former voters do.
-   */
+  /** A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound" (`--force-new-cluster`), this change is written directly into that member's log, and never proposed. The members at `sites` become voters as they rejoin. If `sites` is empty, the former voters become voters again. */
   | {
       readonly kind: "recover";
       readonly clusterId: bigint;
@@ -203,10 +167,7 @@ export type MembershipChange =
    */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
   | OldFailover
-  /**
-   * Sets the address of the witness store, and replaces the voters' witness key by `object`. No other change
-   * sets a witness key, so new voters begin without one. Finished when "leave-joint" is applied.
-   */
+  /** Sets the address of the witness store, and makes `object` the key of the voters' witness object. No other change sets such a key, so a new voter set starts without a witness object. Finished when "leave-joint" is applied. */
   | { readonly kind: "witness"; readonly address: string; readonly object?: string }
   /** Added by the leader, if every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
@@ -215,10 +176,7 @@ export type MembershipChange =
 
 /** The membership changes of automatic healing. `at` is the time of the {@link Departure}. */
 export type HealingChange =
-  /**
-   * Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is
-   * replaced.
-   */
+  /** Adds `member` as a learner. `former` is the member that it replaces, which has lost its data. If `former` is a learner, it is removed at once. If it is a voter, it stays until the replacement is complete. */
   | {
       readonly kind: "admit";
       readonly member: ClusterMember;
@@ -245,22 +203,16 @@ export function isLearner(membership: Membership, id: MemberId): boolean {
   return membership.configuration.learners.includes(id);
 }
 
-/**
- * Whether a member's `--standby` takes effect. It doesn't for a voter, nor for a learner that healing has
- * other plans for.
- */
+/** Whether a member's `--standby` flag takes effect. The flag is ignored for a voter, and for a learner that auto-healing already plans to use. */
 export function becomesStandby(
   membership: Membership,
   member: ClusterMember,
-  hasFlag: boolean | undefined,
+  hasStandbyFlag: boolean | undefined,
 ): boolean {
-  return hasFlag === true && isLearner(membership, member.id) && member.standing === undefined;
+  return hasStandbyFlag === true && isLearner(membership, member.id) && member.standing === undefined;
 }
 
-/**
- * Returns the members that become voters when the cluster switches to `site`. Spares and plain learners stay
- * what they are.
- */
+/** Returns the members that become voters when the cluster switches over to `site`. Spares and plain learners are not included. */
 export function votersAt(membership: Membership, site: string): ClusterMember[] {
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }

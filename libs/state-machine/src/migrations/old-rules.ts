@@ -13,10 +13,7 @@ import type { MemberId } from "@quorate/raft";
 /** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
-/**
- * The lowest version under which a leader takes writes. Every member can apply it, so the raise waits for
- * nobody.
- */
+/** The lowest cluster version under which a leader accepts writes. Every member supports this version, so a leader raises the cluster to it without waiting for any member. */
 export const CLUSTER_VERSION_MIN = 12;
 
 /**
@@ -24,25 +21,20 @@ export const CLUSTER_VERSION_MIN = 12;
  * true.
  */
 export interface ApplyRules {
-  /**
-   * An alarm CORRUPT refuses writes only if no majority of healthy members is left. Otherwise every such
-   * alarm does.
-   */
+  /** If true, a CORRUPT alarm blocks writes only if no majority of healthy members is left. If false, every CORRUPT alarm blocks writes. */
   readonly toleratesCorruptMinority: boolean;
-  /**
-   * The membership row holds the versions of the cluster and of its members. The effect hash covers that row.
-   */
+  /** If true, the stored membership includes the cluster version and the members' versions. This affects the effect hash, which covers the stored membership. */
   readonly storesVersions: boolean;
-  /** A write is refused if its response would exceed the limit of clients. */
+  /** If true, a write is refused when its response would exceed the size that clients accept. */
   readonly limitsResponses: boolean;
-  /** No change is made after the last revision. Otherwise several changes get that revision. */
+  /** If true, changes are refused once the highest possible revision is used. If false, several changes get that revision. */
   readonly stopsAtLastRevision: boolean;
-  /** A published site and `--standby` take effect. Otherwise they are dropped. */
+  /** If true, the site and the `--standby` flag that a member publishes take effect. If false, they are dropped. */
   readonly storesSites: boolean;
 }
 
 /** The rules, indexed by cluster version. They are computed once, because every command needs them. */
-const RULES: readonly ApplyRules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
+const RULES_BY_VERSION: readonly ApplyRules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
   toleratesCorruptMinority: version >= 2,
   storesVersions: version >= 2,
   limitsResponses: version >= 3,
@@ -51,14 +43,14 @@ const RULES: readonly ApplyRules[] = Array.from({ length: CLUSTER_VERSION_MIN + 
 }));
 
 export function rulesForVersion(clusterVersion: number): ApplyRules {
-  return RULES[Math.min(clusterVersion, CLUSTER_VERSION_MIN)]!;
+  return RULES_BY_VERSION[Math.min(clusterVersion, CLUSTER_VERSION_MIN)]!;
 }
 
 export function isOldVersion(clusterVersion: number): boolean {
   return clusterVersion < CLUSTER_VERSION_MIN;
 }
 
-/** The entry of a site failover under the versions 10 and 11. The entry "recover" has replaced it. */
+/** The log entry of a site failover under the cluster versions 10 and 11. Later versions use the entry "recover". */
 export interface OldFailover {
   readonly kind: "failover";
   readonly clusterId: bigint;
@@ -68,7 +60,7 @@ export interface OldFailover {
   readonly at: number;
 }
 
-/** Returns the revision after such an entry. `revisionAfterFailover` may change, and this must not. */
+/** Returns the revision after an {@link OldFailover} entry. This is a frozen copy of the logic: `revisionAfterFailover` may change, but the result for old entries must not. */
 export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
   const lowestSafeRevision = revision + 1e9;
   const microseconds = (at - 1_767_225_600_000) * 1000;
@@ -80,7 +72,7 @@ export function revisionAfterOldFailover(revision: number, { at }: OldFailover):
 }
 
 /**
- * Returns the membership after such an entry, or `undefined` if its member isn't listed.
+ * Returns the membership after an {@link OldFailover} entry, or `undefined` if the entry's member isn't listed.
  *
  * @param withOnlyVoter The step that this entry shares with "recover".
  */

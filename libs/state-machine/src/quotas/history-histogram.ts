@@ -1,22 +1,11 @@
 import type { Revision } from "@quorate/mvcc";
 
-/**
- * The maximum number of buckets. With one more, the two smallest neighbours are merged. So a merged bucket
- * has at most an eighth of the history.
- */
+/** The maximum number of buckets. Before another bucket is added, the two adjacent buckets with the smallest sum are merged. So a merged bucket holds at most an eighth of the history. */
 const BUCKETS_MAX = 16;
 
-/**
- * A histogram of the size of a prefix's history, by revision. It shows what a compaction frees without
- * reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket
- * counts in full until its revision is compacted.
- */
+/** A histogram, by revision, of the bytes that old key versions under a prefix occupy. It shows how much a compaction frees without reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket counts in full until its last revision is compacted. */
 export class HistoryHistogram {
-  /**
-   * Two numbers for each bucket, oldest first: its last revision, and the bytes of the versions that were
-   * superseded after the previous bucket and up to that revision. The array is flat, because with thousands
-   * of quotas an object for each bucket would cost each put CPU cache misses.
-   */
+  /** Two numbers for each bucket, oldest first. The first number is the bucket's last revision. The second is the bytes of the key versions that were superseded within the bucket's revisions. The array is flat for speed: with thousands of quotas, an object per bucket would cause CPU cache misses on every put. */
   readonly flatBuckets: number[] = [];
 
   bytesAfter(compactRevision: Revision): number {
@@ -27,7 +16,7 @@ export class HistoryHistogram {
     return sum;
   }
 
-  /** The lowest compact revision that leaves at most `bytesMax`. */
+  /** Returns the lowest revision to compact at so that at most `bytesMax` bytes of history remain. Returns `undefined` if the history is that small already. */
   revisionLeaving(bytesMax: number): Revision | undefined {
     const { flatBuckets } = this;
     let bytesLeft = 0;
@@ -44,8 +33,8 @@ export class HistoryHistogram {
       flatBuckets[flatBuckets.length - 1]! += bytes;
       return;
     }
-    while (flatBuckets.length > 0 && flatBuckets[0]! <= compactRevision) this.#drop(0);
-    if (flatBuckets.length === 2 * BUCKETS_MAX) this.#joinSmallest();
+    while (flatBuckets.length > 0 && flatBuckets[0]! <= compactRevision) this.#removeBucket(0);
+    if (flatBuckets.length === 2 * BUCKETS_MAX) this.#mergeSmallestNeighbours();
     flatBuckets.push(revision, bytes);
   }
 
@@ -54,20 +43,20 @@ export class HistoryHistogram {
     while ((this.flatBuckets.at(-2) ?? 0) > revision) this.flatBuckets.length -= 2;
   }
 
-  #joinSmallest(): void {
+  #mergeSmallestNeighbours(): void {
     const { flatBuckets } = this;
-    let smallest = 0;
+    let smallestPairOffset = 0;
     for (let offset = 2; offset + 2 < flatBuckets.length; offset += 2)
       if (
         flatBuckets[offset + 1]! + flatBuckets[offset + 3]! <
-        flatBuckets[smallest + 1]! + flatBuckets[smallest + 3]!
+        flatBuckets[smallestPairOffset + 1]! + flatBuckets[smallestPairOffset + 3]!
       )
-        smallest = offset;
-    flatBuckets[smallest + 3]! += flatBuckets[smallest + 1]!;
-    this.#drop(smallest);
+        smallestPairOffset = offset;
+    flatBuckets[smallestPairOffset + 3]! += flatBuckets[smallestPairOffset + 1]!;
+    this.#removeBucket(smallestPairOffset);
   }
 
-  #drop(bucketOffset: number): void {
+  #removeBucket(bucketOffset: number): void {
     const { flatBuckets } = this;
     for (let offset = bucketOffset + 2; offset < flatBuckets.length; offset += 1)
       flatBuckets[offset - 2] = flatBuckets[offset]!;

@@ -15,13 +15,13 @@ import {
 export interface UsageDelta {
   bytes: number;
   keys: number;
-  /** Bytes of the keys and values that it puts. */
+  /** The bytes of the keys and values that the request puts. */
   written: number;
 }
 
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_ROWS = 10;
-/** The key bytes that count as one more row of work. Values don't count, because large ones are not read. */
+/** In the work estimate of a scan, this many key bytes count as one more row. Values don't count, because large values are not read. */
 const KEY_BYTES_PER_ROW = 1024;
 
 /** The quota of one prefix or user, with its current usage. */
@@ -30,12 +30,12 @@ export class QuotaAccount {
   keys = 0;
   /** The peak size of the prefix, measured as the history that deleting all its keys would create. */
   peakBytes = 0;
-  /** How much the prefix has grown while it was above its limit of bytes. */
+  /** The bytes by which the prefix has grown while it was above its byte limit. */
   overdraft = 0;
   readonly history = new HistoryHistogram();
   /** The first key that `bytes` and `keys` don't include yet. `undefined` means that all keys are counted. */
   firstUncountedKey: Uint8Array | undefined;
-  /** The leases that count against this quota. Only a user with a lease limit has them. */
+  /** The leases that count against this quota. Tracked only for a user whose quota limits leases. */
   leases: Set<LeaseId> | undefined;
 
   /** @param name The prefix, or the name of the user. */
@@ -53,23 +53,23 @@ export class QuotaAccount {
   }
 
   toQuota(compactRevision: Revision): Quota {
-    const { bytes, keys, history, leases, firstUncountedKey: uncounted } = this;
+    const { bytes, keys, history, leases, firstUncountedKey } = this;
     const historyBytes = history.bytesAfter(compactRevision);
-    const use = { bytes, keys, historyBytes, leases: leases?.size ?? 0, counting: uncounted !== undefined };
+    const use = { bytes, keys, historyBytes, leases: leases?.size ?? 0, counting: firstUncountedKey !== undefined };
     return { ...this.definition, use };
   }
 
   /**
    * Updates the usage after a put or delete.
    *
-   * @param before The bytes of the key and its value before the change; 0 if the key didn't exist.
-   * @param after The same after the change.
+   * @param bytesBefore The bytes of the key and its value before the change; 0 if the key didn't exist.
+   * @param bytesAfter The bytes after the change; 0 if the key was deleted.
    */
-  recordResize(key: Uint8Array, before: number, after: number): void {
+  recordResize(key: Uint8Array, bytesBefore: number, bytesAfter: number): void {
     if (this.firstUncountedKey !== undefined && compareBytes(key, this.firstUncountedKey) >= 0) return;
-    this.#add(after - before, Math.sign(after) - Math.sign(before));
+    this.#addUsage(bytesAfter - bytesBefore, Math.sign(bytesAfter) - Math.sign(bytesBefore));
     const excess = this.bytes - (this.limits.bytes ?? Infinity);
-    this.overdraft = Math.max(0, Math.min(this.overdraft + after - before, excess));
+    this.overdraft = Math.max(0, Math.min(this.overdraft + bytesAfter - bytesBefore, excess));
   }
 
   /** Resets the counts of a prefix, so that `count` begins again. */
@@ -81,7 +81,7 @@ export class QuotaAccount {
   }
 
   /**
-   * Counts the next keys of the prefix. Where it stops depends only on the keys, so all members stop alike.
+   * Counts the next keys of the prefix. The stopping point depends only on the keys, so all members stop at the same key.
    *
    * @returns The work in rows, at least 1.
    */
@@ -90,7 +90,7 @@ export class QuotaAccount {
     let work = SEEK_ROWS;
     let row = rows.next();
     for (; row !== undefined && work < SEEK_ROWS + rowsMax; row = rows.next()) {
-      this.#add(liveKeyValueBytes(row.key, row.value), 1);
+      this.#addUsage(liveKeyValueBytes(row.key, row.value), 1);
       work += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
     }
     this.firstUncountedKey = row && copyBytes(row.key);
@@ -115,17 +115,16 @@ export class QuotaAccount {
     if (growth.keys > 0 && this.keys + growth.keys > keys)
       return this.exceededError("keys", this.keys, growth.keys);
     if (historyBytes === undefined) return undefined;
-    const history = this.history.bytesAfter(compactRevision);
-    if (history < historyBytes) return undefined;
-    // Writes that shrink the prefix are allowed. But a loop that takes one byte off a large value could fill
-    // the store with history. So, far above the limit, a write must free as much as it puts.
-    const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
-    const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
-    const mayMarkDeletion =
-      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAbove;
-    return shrinks || mayMarkDeletion
+    const usedHistoryBytes = this.history.bytesAfter(compactRevision);
+    if (usedHistoryBytes < historyBytes) return undefined;
+    // Above the history limit, writes that shrink the prefix are still allowed. But a loop that removes one byte at a time from a large value could fill the store with history. So, far above the limit, a write must free as many bytes as it puts.
+    const isFarAboveLimit = usedHistoryBytes >= 2 * historyBytes + 4 * this.peakBytes;
+    const shrinks = -growth.bytes >= (isFarAboveLimit ? growth.written : 1);
+    const maySetDeletionTimestamp =
+      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAboveLimit;
+    return shrinks || maySetDeletionTimestamp
       ? undefined
-      : this.exceededError("historyBytes", history, growth.written);
+      : this.exceededError("historyBytes", usedHistoryBytes, growth.written);
   }
 
   exceededError(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {
@@ -153,7 +152,7 @@ export class QuotaAccount {
     return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;
   }
 
-  #add(bytes: number, keys: number): void {
+  #addUsage(bytes: number, keys: number): void {
     this.bytes += bytes;
     this.keys += keys;
     this.peakBytes = Math.max(this.peakBytes, this.bytes + VERSION_OVERHEAD_BYTES * this.keys);

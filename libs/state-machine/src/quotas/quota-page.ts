@@ -6,9 +6,9 @@ import type { PrefixTable } from "./prefix-table";
 import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quota";
 
 export const PAGE_QUOTAS_MAX = 1000;
-/** A page ends early if its names are this long together. */
+/** A page of quotas ends early once the total length of its prefixes and user names reaches this limit. */
 const PAGE_BYTES_MAX = 192 * 1024;
-/** The first byte of the page tokens `from` and `next`, by kind of quota. The name follows. */
+/** The first byte of a page token (`from` and `next`), by kind of quota. The rest of the token is the prefix or the user name. */
 const PAGE_TOKEN_TAGS = { prefix: 1, user: 2 } as const;
 
 export interface Accounts {
@@ -47,16 +47,16 @@ function* matchingAccounts(
   { prefixes, users }: Accounts,
   { prefix, user, from }: QuotaQuery,
 ): Generator<QuotaAccount> {
-  const isAll = prefix.length === 0 && user === "";
-  const isAtUsers = from[0] === PAGE_TOKEN_TAGS.user;
-  const first = from.subarray(1);
-  if (!isAtUsers && (isAll || prefix.length > 0))
-    for (const account of prefixes.from(compareBytes(first, prefix) > 0 ? first : prefix)) {
+  const selectsAllQuotas = prefix.length === 0 && user === "";
+  const startsAtUserQuotas = from[0] === PAGE_TOKEN_TAGS.user;
+  const firstName = from.subarray(1);
+  if (!startsAtUserQuotas && (selectsAllQuotas || prefix.length > 0))
+    for (const account of prefixes.from(compareBytes(firstName, prefix) > 0 ? firstName : prefix)) {
       if (!equalBytes(account.name.subarray(0, prefix.length), prefix)) break;
       yield account;
     }
   const userAccount = users.get(utf8(user));
-  if (isAll) yield* users.from(isAtUsers ? first : EMPTY_BYTES);
+  if (selectsAllQuotas) yield* users.from(startsAtUserQuotas ? firstName : EMPTY_BYTES);
   else if (userAccount !== undefined) yield userAccount;
 }
 

@@ -24,15 +24,15 @@ import { QUOTA_LIMIT_NAMES, type QuotaDefinition, type QuotaLimitName } from "./
 const QUOTA_ROW_PREFIX = utf8("quota");
 const ACCOUNT_ROW_PREFIXES = { prefix: utf8("quotap"), user: utf8("quotau") };
 const OWNER_ROW_PREFIX = utf8("quotal");
-const FIXED_NUMBERS = QUOTA_LIMIT_NAMES.length + 5;
+const FIXED_FIELD_COUNT = QUOTA_LIMIT_NAMES.length + 5;
 
 export const QUOTA_ROWS = { from: QUOTA_ROW_PREFIX, to: afterPrefix(QUOTA_ROW_PREFIX)! };
 
 export function accountKey({ kind, name }: QuotaAccount, memory: Allocator): Uint8Array {
-  const start = ACCOUNT_ROW_PREFIXES[kind];
-  const key = memory.allocate(start.length + name.length);
-  key.set(start);
-  key.set(name, start.length);
+  const rowPrefix = ACCOUNT_ROW_PREFIXES[kind];
+  const key = memory.allocate(rowPrefix.length + name.length);
+  key.set(rowPrefix);
+  key.set(name, rowPrefix.length);
   return key;
 }
 
@@ -43,8 +43,8 @@ export function ownerKey(id: LeaseId): Uint8Array {
 }
 
 export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Array {
-  const { limits, history, firstUncountedKey: uncounted } = account;
-  const row = memory.allocate(8 * (FIXED_NUMBERS + history.flatBuckets.length) + (uncounted?.length ?? 0));
+  const { limits, history, firstUncountedKey } = account;
+  const row = memory.allocate(8 * (FIXED_FIELD_COUNT + history.flatBuckets.length) + (firstUncountedKey?.length ?? 0));
   let offset = -8;
   for (const name of QUOTA_LIMIT_NAMES) writeUint64(row, (offset += 8), limits[name] ?? 0);
   writeUint64(row, (offset += 8), account.bytes);
@@ -53,17 +53,17 @@ export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Ar
   writeUint64(row, (offset += 8), account.overdraft);
   writeUint64(row, (offset += 8), history.flatBuckets.length / 2);
   for (const number of history.flatBuckets) writeUint64(row, (offset += 8), number);
-  if (uncounted !== undefined) row.set(uncounted, offset + 8);
+  if (firstUncountedKey !== undefined) row.set(firstUncountedKey, offset + 8);
   return row;
 }
 
-/** Loads the accounts of one kind, in the order of their names. Their leases are not loaded yet. */
+/** Loads the quotas of one kind with their usage, sorted by name. The leases that count against them are not loaded here. */
 export function storedAccounts(view: StateView, kind: QuotaAccount["kind"]): QuotaAccount[] {
   const accounts: QuotaAccount[] = [];
-  const start = ACCOUNT_ROW_PREFIXES[kind];
-  using rows = view.scan("meta", start, afterPrefix(start));
+  const rowPrefix = ACCOUNT_ROW_PREFIXES[kind];
+  using rows = view.scan("meta", rowPrefix, afterPrefix(rowPrefix));
   for (let row = rows.next(); row !== undefined; row = rows.next())
-    accounts.push(decodeAccount(kind, copyBytes(row.key.subarray(start.length)), row.value));
+    accounts.push(decodeAccount(kind, copyBytes(row.key.subarray(rowPrefix.length)), row.value));
   return accounts;
 }
 
@@ -73,11 +73,7 @@ export function storedQuotas(view: StateView): QuotaDefinition[] {
   );
 }
 
-/**
- * Decodes the quota that a row of `meta` defines. Returns `undefined` for any other row.
- *
- * @returns `undefined` for a row of `meta` that defines no quota.
- */
+/** Decodes the quota that a row of `meta` defines. Returns `undefined` for any other row. */
 export function tryDecodeQuotaRow(key: Uint8Array, row: Uint8Array): QuotaDefinition | undefined {
   const kind = (["prefix", "user"] as const).find((candidate) =>
     equalBytes(key.subarray(0, ACCOUNT_ROW_PREFIXES[candidate].length), ACCOUNT_ROW_PREFIXES[candidate]),

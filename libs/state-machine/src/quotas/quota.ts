@@ -1,26 +1,19 @@
 import { crc32, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 
-// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing
-// one needs a new cluster version.
+// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing any of them needs a new cluster version.
 
 export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
 export const QUOTA_LIMIT_MAX = 2 ** 50;
-/**
- * The bytes that a version in the history counts besides its key and value. It is about the overhead of its
- * rows.
- */
+/** The bytes that an old version of a key counts towards the history quota, in addition to its key and value. This is about the overhead of the version's rows in the store. */
 export const VERSION_OVERHEAD_BYTES = 64;
-/** The default limit of history, as a multiple of the limit of bytes. */
-const HISTORY_PER_BYTE = 4;
+/** The default history limit of a prefix, as a multiple of its byte limit. */
+const DEFAULT_HISTORY_LIMIT_FACTOR = 4;
 const HISTORY_BYTES_MIN = 16 * 1024;
 
-/**
- * The limits in their stored order, with their names in the API and the kind of subject to which each
- * applies.
- */
-const LIMITS = {
+/** The kinds of quota limits, in their stored order. `label` is the name in the API. `of` says whether the limit applies to prefixes, to users or to both. */
+const LIMIT_KINDS = {
   bytes: { label: "bytes", of: "prefix" },
   keys: { label: "keys", of: "prefix" },
   historyBytes: { label: "history_bytes", of: "prefix" },
@@ -30,10 +23,10 @@ const LIMITS = {
   watchers: { label: "watchers", of: "user" },
 } as const;
 
-export type QuotaLimitName = keyof typeof LIMITS;
-export const QUOTA_LIMIT_NAMES = Object.keys(LIMITS) as readonly QuotaLimitName[];
+export type QuotaLimitName = keyof typeof LIMIT_KINDS;
+export const QUOTA_LIMIT_NAMES = Object.keys(LIMIT_KINDS) as readonly QuotaLimitName[];
 
-/** The limits of a quota. An absent one means unlimited. proto/api/v1/quotas.proto describes each. */
+/** The limits of a quota. A missing limit means unlimited. proto/api/v1/quotas.proto describes each limit. */
 export type QuotaLimits = { readonly [name in QuotaLimitName]?: number };
 
 /** The prefix or the user to which a quota applies. Exactly one of the two is not empty. */
@@ -51,7 +44,7 @@ export interface QuotaUse {
   readonly keys: number;
   readonly historyBytes: number;
   readonly leases: number;
-  /** Some keys are not counted yet. */
+  /** True while the usage is incomplete, because some keys of the prefix are not counted yet. */
   readonly counting: boolean;
 }
 
@@ -62,7 +55,7 @@ export interface Quota extends QuotaDefinition {
 export type QuotaCommand =
   | ({ readonly action: "set" } & QuotaDefinition)
   | ({ readonly action: "remove" } & QuotaSubject)
-  /** Counts some more keys of large prefixes. Only leaders propose it. */
+  /** Continues the initial count of the keys under large prefixes. Only leaders propose this command. */
   | { readonly action: "count" };
 
 /** A query for quotas. An empty `prefix` and `user` select all of them. */
@@ -98,10 +91,10 @@ export type QuotaError =
   | { readonly code: "quota-invalid"; readonly why: string }
   | { readonly code: "too-many-quotas" };
 
-/** Returns the limits with the default for history. */
+/** Returns the limits, with the default history limit added if only a byte limit is set. */
 export function withDefaultLimits(limits: QuotaLimits): QuotaLimits {
   if (limits.bytes === undefined || limits.historyBytes !== undefined) return limits;
-  const historyBytes = Math.max(HISTORY_PER_BYTE * limits.bytes, HISTORY_BYTES_MIN);
+  const historyBytes = Math.max(DEFAULT_HISTORY_LIMIT_FACTOR * limits.bytes, HISTORY_BYTES_MIN);
   return { ...limits, historyBytes: Math.min(historyBytes, QUOTA_LIMIT_MAX) };
 }
 
@@ -120,13 +113,13 @@ export function validateQuotaCommand(command: QuotaCommand): string | undefined 
 }
 
 function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string | undefined {
-  const appliesToSubject = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMITS[name].of);
-  const applicableLabels = QUOTA_LIMIT_NAMES.filter(appliesToSubject).map((name) => LIMITS[name].label);
+  const appliesToSubject = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMIT_KINDS[name].of);
+  const applicableLabels = QUOTA_LIMIT_NAMES.filter(appliesToSubject).map((name) => LIMIT_KINDS[name].label);
   const setLimitNames = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
   if (setLimitNames.length === 0)
     return `the quota of a ${subject} needs one of these limits: ${applicableLabels.join(", ")}`;
   for (const name of setLimitNames) {
-    const { label } = LIMITS[name];
+    const { label } = LIMIT_KINDS[name];
     const limit = limits[name]!;
     if (!appliesToSubject(name))
       return `a ${subject} has no limit of ${label}, only of ${applicableLabels.join(", ")}`;
@@ -137,18 +130,12 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   return undefined;
 }
 
-/**
- * True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live*
- * limits, so the services that see the requests do.
- */
+/** True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live* limits, so the services that receive the requests enforce them. */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }
 
-/**
- * Returns a digest of a live quota, and 0 for other quotas. The sum over all quotas shows whether two sets of
- * live quotas are equal.
- */
+/** Returns a digest of a live quota (one that limits a rate or watchers), and 0 for other quotas. Comparing the sums of these digests shows whether two sets of live quotas are equal. */
 export function liveQuotaDigest({ prefix, user, limits }: QuotaDefinition): number {
   if (!isLiveQuota(limits)) return 0;
   return 1 + crc32(prefix, crc32(utf8([user, ...QUOTA_LIMIT_NAMES.map((name) => limits[name])].join())));

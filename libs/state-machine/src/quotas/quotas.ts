@@ -31,28 +31,22 @@ export const ROWS_PER_COUNT_COMMAND = 4000;
 const KEY_SCRATCH = new ScratchMemory();
 const ROW_SCRATCH = new ScratchMemory();
 
-/**
- * The quotas and their use. They are replicated state, and all are kept in memory. docs/internals/quotas.md
- * explains them.
- */
+/** All quotas with their current usage. Quotas are replicated state, and all are kept in memory. See docs/internals/quotas.md. */
 export class Quotas implements KeySizeListener {
   readonly prefixes = new PrefixTable<QuotaAccount>();
   readonly users = new PrefixTable<QuotaAccount>();
-  /** The sum of `liveQuotaDigest` over all quotas. */
+  /** A digest of all quotas that limit rates or watchers: the sum of `liveQuotaDigest`. */
   liveDigest = 0;
-  /**
-   * A compaction up to this revision would free history in the prefixes that are close to their history
-   * limit. It is only advisory, and may differ between members.
-   */
+  /** A compaction hint: compacting up to this revision would free history in the prefixes that are close to their history limit. The hint is only advisory, and may differ between members. */
   reliefRevision = 0 as Revision;
-  readonly #owners = new Map<LeaseId, QuotaAccount>();
-  readonly #counting = new Set<QuotaAccount>();
-  /** A hash of the changes by the current entry; 0 without any. */
+  readonly #accountByLease = new Map<LeaseId, QuotaAccount>();
+  readonly #accountsBeingCounted = new Set<QuotaAccount>();
+  /** A hash of the quota changes that the current log entry has made; 0 if there are none. */
   #entryHash = 0;
   /** The accounts that the current batch has changed. */
-  readonly #changed = new Set<QuotaAccount>();
-  readonly #changedOwners = new Set<LeaseId>();
-  readonly #removed = new Set<QuotaAccount>();
+  readonly #changedAccounts = new Set<QuotaAccount>();
+  readonly #leasesWithChangedOwner = new Set<LeaseId>();
+  readonly #removedAccounts = new Set<QuotaAccount>();
 
   constructor(
     view: StateView,
@@ -62,39 +56,39 @@ export class Quotas implements KeySizeListener {
     for (const account of [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")]) {
       this.#tableOf(account).set(account.name, account);
       this.liveDigest += liveQuotaDigest(account.definition);
-      if (account.firstUncountedKey !== undefined) this.#counting.add(account);
+      if (account.firstUncountedKey !== undefined) this.#accountsBeingCounted.add(account);
       this.#updateCompactionHint(account, compactRevision);
     }
     for (const [id, user] of storedOwners(view)) this.#assignLease(id, this.users.get(user)!);
   }
 
-  /** True while some prefix needs more "count" commands. */
+  /** True while the initial count of some prefix's keys is unfinished, so that more "count" commands are needed. */
   get isCounting(): boolean {
-    return this.#counting.size > 0;
+    return this.#accountsBeingCounted.size > 0;
   }
 
   /**
    * Runs a quota command.
    *
-   * @returns The quota that was set, an error, or `undefined` if another command has succeeded.
+   * @returns The quota that was set, an error, or `undefined` after a successful "remove" or "count".
    */
   change(
     command: QuotaCommand,
     store: CheckedStore,
     auth: AuthState,
   ): Quota | QuotaError | AuthError | undefined {
-    const why = validateQuotaCommand(command);
-    if (why !== undefined) return { code: "quota-invalid", why };
-    if (command.action === "count") return void this.#count(store.view);
-    const existing = this.#find(command);
+    const invalidReason = validateQuotaCommand(command);
+    if (invalidReason !== undefined) return { code: "quota-invalid", why: invalidReason };
+    if (command.action === "count") return void this.#countMoreKeys(store.view);
+    const existingAccount = this.#find(command);
     if (command.action === "remove") {
-      if (existing !== undefined) return void this.#remove(existing);
+      if (existingAccount !== undefined) return void this.#remove(existingAccount);
       return { code: "quota-not-found", prefix: copyBytes(command.prefix), user: command.user };
     }
     if (command.user !== "" && !auth.users.has(command.user)) return { code: "user-not-found" };
-    if (existing === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
+    if (existingAccount === undefined && this.prefixes.size + this.users.size >= QUOTAS_MAX)
       return { code: "too-many-quotas" };
-    return this.#set(existing ?? this.#createAccount(command, store.view), command).toQuota(
+    return this.#setLimits(existingAccount ?? this.#createAccount(command, store.view), command).toQuota(
       store.compactRevision,
     );
   }
@@ -104,22 +98,22 @@ export class Quotas implements KeySizeListener {
     if (account !== undefined) this.#remove(account);
   }
 
-  onResize(key: Uint8Array, before: number, after: number, revisions: StoreRevisions): void {
-    for (let entry = this.prefixes.longestMatch(key); entry !== undefined; entry = entry.parent) {
-      const account = entry.value;
-      account.recordResize(key, before, after);
-      if (before > 0)
+  onResize(key: Uint8Array, bytesBefore: number, bytesAfter: number, revisions: StoreRevisions): void {
+    for (let prefixEntry = this.prefixes.longestMatch(key); prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
+      const account = prefixEntry.value;
+      account.recordResize(key, bytesBefore, bytesAfter);
+      if (bytesBefore > 0)
         account.history.add(
           (revisions.revision + 1) as Revision,
-          before + VERSION_OVERHEAD_BYTES,
+          bytesBefore + VERSION_OVERHEAD_BYTES,
           revisions.compactRevision,
         );
-      // Hashing the whole row would cost as much as the put.
+      // Only the changed counters are hashed, because hashing the whole quota row would cost as much as the put.
       const { bytes, keys, overdraft, history } = account;
       let hash = mixHash(this.#entryHash, bytes);
       hash = mixHash(hash, keys);
       this.#entryHash = mixHash(hash, overdraft + history.bytesAfter(revisions.compactRevision));
-      this.#changed.add(account);
+      this.#changedAccounts.add(account);
     }
   }
 
@@ -127,20 +121,20 @@ export class Quotas implements KeySizeListener {
   chargeLease(id: LeaseId, user: string | undefined): QuotaExceededError | undefined {
     const account = user === undefined || this.users.size === 0 ? undefined : this.users.get(utf8(user));
     if (account?.limits.leases === undefined) return undefined;
-    const use = account.leases?.size ?? 0;
-    if (use >= account.limits.leases) return account.exceededError("leases", use, 1);
+    const leaseCount = account.leases?.size ?? 0;
+    if (leaseCount >= account.limits.leases) return account.exceededError("leases", leaseCount, 1);
     this.#assignLease(id, account);
-    this.#changedOwners.add(id);
+    this.#leasesWithChangedOwner.add(id);
     return undefined;
   }
 
   leaseEnded(id: LeaseId): void {
-    if (this.#owners.get(id)?.leases!.delete(id) !== true) return;
-    this.#owners.delete(id);
-    this.#changedOwners.add(id);
+    if (this.#accountByLease.get(id)?.leases!.delete(id) !== true) return;
+    this.#accountByLease.delete(id);
+    this.#leasesWithChangedOwner.add(id);
   }
 
-  /** Adds what the entry has changed to its effect hash. Must be called after each entry. */
+  /** Mixes the quota changes of the current log entry into that entry's effect hash. Must be called after each entry. */
   chainChanges(effectHash: number): number {
     const hash = (effectHash ^ this.#entryHash) >>> 0;
     this.#entryHash = 0;
@@ -149,20 +143,20 @@ export class Quotas implements KeySizeListener {
 
   /** Puts the changes into `batch`, and resets the list of changes. */
   flush(batch: StateBatch, compactRevision: Revision): void {
-    if (this.#changed.size + this.#changedOwners.size === 0) return;
+    if (this.#changedAccounts.size + this.#leasesWithChangedOwner.size === 0) return;
     // Removals come first, because a later command may have set a quota of the same name.
-    for (const account of this.#removed) batch.del("meta", accountKey(account, KEY_SCRATCH));
-    for (const account of this.#changed) {
-      if (this.#removed.has(account)) continue;
+    for (const account of this.#removedAccounts) batch.del("meta", accountKey(account, KEY_SCRATCH));
+    for (const account of this.#changedAccounts) {
+      if (this.#removedAccounts.has(account)) continue;
       batch.put("meta", accountKey(account, KEY_SCRATCH), encodeAccount(account, ROW_SCRATCH));
       this.#updateCompactionHint(account, compactRevision);
     }
-    for (const id of this.#changedOwners) {
-      const owner = this.#owners.get(id);
+    for (const id of this.#leasesWithChangedOwner) {
+      const owner = this.#accountByLease.get(id);
       if (owner === undefined) batch.del("meta", ownerKey(id));
       else batch.put("meta", ownerKey(id), owner.name);
     }
-    for (const changes of [this.#removed, this.#changed, this.#changedOwners]) changes.clear();
+    for (const changes of [this.#removedAccounts, this.#changedAccounts, this.#leasesWithChangedOwner]) changes.clear();
   }
 
   #tableOf({ kind }: QuotaAccount): PrefixTable<QuotaAccount> {
@@ -182,11 +176,11 @@ export class Quotas implements KeySizeListener {
     if (account.kind === "user") return account;
     account.resetCounts();
     account.count(view, this.countedRows);
-    if (account.firstUncountedKey !== undefined) this.#counting.add(account);
+    if (account.firstUncountedKey !== undefined) this.#accountsBeingCounted.add(account);
     return account;
   }
 
-  #set(account: QuotaAccount, { limits }: Pick<QuotaDefinition, "limits">): QuotaAccount {
+  #setLimits(account: QuotaAccount, { limits }: Pick<QuotaDefinition, "limits">): QuotaAccount {
     this.liveDigest -= liveQuotaDigest(account.definition);
     account.limits = withDefaultLimits(limits);
     this.liveDigest += liveQuotaDigest(account.definition);
@@ -196,23 +190,20 @@ export class Quotas implements KeySizeListener {
   }
 
   #remove(account: QuotaAccount): void {
-    this.#set(account, { limits: {} });
+    this.#setLimits(account, { limits: {} });
     this.#tableOf(account).delete(account.name);
-    this.#counting.delete(account);
-    this.#removed.add(account);
+    this.#accountsBeingCounted.delete(account);
+    this.#removedAccounts.add(account);
   }
 
-  /**
-   * Counts more keys of the unfinished prefixes. It iterates over the table, because the order of `#counting`
-   * differs after a restart.
-   */
-  #count(view: ReadView): void {
+  /** Counts more keys of the prefixes whose initial count is unfinished. Iterates over the sorted table, because the order of `#accountsBeingCounted` differs after a restart, and all members must count alike. */
+  #countMoreKeys(view: ReadView): void {
     let rowsLeft = this.countedRows;
     for (const account of this.prefixes.from(EMPTY_BYTES)) {
       if (rowsLeft <= 0 || !this.isCounting) return;
-      if (!this.#counting.has(account)) continue;
+      if (!this.#accountsBeingCounted.has(account)) continue;
       rowsLeft -= account.count(view, rowsLeft);
-      if (account.firstUncountedKey === undefined) this.#counting.delete(account);
+      if (account.firstUncountedKey === undefined) this.#accountsBeingCounted.delete(account);
       this.#rowChanged(account);
     }
   }
@@ -222,13 +213,13 @@ export class Quotas implements KeySizeListener {
       encodeAccount(account, ROW_SCRATCH),
       crc32(accountKey(account, KEY_SCRATCH), this.#entryHash),
     );
-    this.#changed.add(account);
+    this.#changedAccounts.add(account);
   }
 
   #assignLease(id: LeaseId, account: QuotaAccount): void {
     account.leases ??= new Set();
     account.leases.add(id);
-    this.#owners.set(id, account);
+    this.#accountByLease.set(id, account);
   }
 
   #updateCompactionHint(account: QuotaAccount, compactRevision: Revision): void {

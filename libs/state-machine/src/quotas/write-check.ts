@@ -16,7 +16,7 @@ import { isKubernetesObject } from "./kubernetes-objects";
 import type { PrefixTable } from "./prefix-table";
 import type { QuotaExceededError } from "./quota";
 
-/** The state before a command. */
+/** The store as it is before a command runs, for checking the command against quotas. */
 export interface CheckedStore {
   readonly view: ReadView;
   readonly compactRevision: Revision;
@@ -31,13 +31,13 @@ export function checkPutQuota(
   store: CheckedStore,
   { key, value, ignoreValue }: PutRequest,
 ): QuotaExceededError | undefined {
-  let entry = prefixes.longestMatch(key);
-  if (entry === undefined) return undefined;
-  const before = liveKeyValueBytes(key, store.view.get("latest", key));
-  const written = ignoreValue ? before : key.length + value.length;
-  const growth = { bytes: written - before, keys: before === 0 ? 1 : 0, written };
-  for (; entry !== undefined; entry = entry.parent) {
-    const refusal = entry.value.checkLimits(growth, store.compactRevision);
+  let prefixEntry = prefixes.longestMatch(key);
+  if (prefixEntry === undefined) return undefined;
+  const bytesBefore = liveKeyValueBytes(key, store.view.get("latest", key));
+  const bytesWritten = ignoreValue ? bytesBefore : key.length + value.length;
+  const growth = { bytes: bytesWritten - bytesBefore, keys: bytesBefore === 0 ? 1 : 0, written: bytesWritten };
+  for (; prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
+    const refusal = prefixEntry.value.checkLimits(growth, store.compactRevision);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
@@ -57,7 +57,7 @@ export function checkTxnQuota(
   for (const [account, growth] of growths) {
     let refusal = account.checkLimits(growth, store.compactRevision);
     if (refusal === undefined) continue;
-    if (growth.keys === 0 && putsOneObject(txn, path))
+    if (growth.keys === 0 && putsOneKubernetesObject(txn, path))
       refusal = account.checkLimits(growth, store.compactRevision, true);
     if (refusal === undefined) continue;
     for (const bytes of deletedSizes(store.view, account.name, deletions)) {
@@ -75,7 +75,7 @@ export function checkTxnQuota(
  * True if the transaction updates one Kubernetes object. An API server writes with a transaction whose
  * success branch has only the put.
  */
-function putsOneObject({ success }: TxnRequest, path: TxnPath): boolean {
+function putsOneKubernetesObject({ success }: TxnRequest, path: TxnPath): boolean {
   const op = path[0] === true && success.length === 1 ? success[0] : undefined;
   return op?.kind === "put" && isKubernetesObject(op.request.value);
 }
@@ -109,32 +109,32 @@ function computeUsageDeltas(
         for (const put of puts.values()) if (rangeContains(op.request, put.key)) put.after = 0;
       } else if (op.kind === "put" && prefixes.longestMatch(op.request.key) !== undefined) {
         const { key, value, ignoreValue } = op.request;
-        const name = binaryString(key);
-        const before = liveKeyValueBytes(key, view.get("latest", key));
-        const put = puts.get(name) ?? { key, before, after: before, written: 0 };
+        const binaryKey = binaryString(key);
+        const bytesBefore = liveKeyValueBytes(key, view.get("latest", key));
+        const put = puts.get(binaryKey) ?? { key, before: bytesBefore, after: bytesBefore, written: 0 };
         if (!ignoreValue) put.after = key.length + value.length;
         put.written += put.after;
-        puts.set(name, put);
+        puts.set(binaryKey, put);
       }
     }
   };
   visitTakenBranch(txn);
 
   const growths = new Map<QuotaAccount, UsageDelta>();
-  for (const { key, before: stored, after, written } of puts.values()) {
-    const before = deletions.some((range) => rangeContains(range, key)) ? 0 : stored;
-    for (let entry = prefixes.longestMatch(key); entry !== undefined; entry = entry.parent) {
-      const growth = growths.get(entry.value) ?? { bytes: 0, keys: 0, written: 0 };
-      growth.bytes += after - before;
-      growth.keys += Math.sign(after) - Math.sign(before);
+  for (const { key, before: storedBytes, after, written } of puts.values()) {
+    const bytesBefore = deletions.some((range) => rangeContains(range, key)) ? 0 : storedBytes;
+    for (let prefixEntry = prefixes.longestMatch(key); prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
+      const growth = growths.get(prefixEntry.value) ?? { bytes: 0, keys: 0, written: 0 };
+      growth.bytes += after - bytesBefore;
+      growth.keys += Math.sign(after) - Math.sign(bytesBefore);
       growth.written += written;
-      growths.set(entry.value, growth);
+      growths.set(prefixEntry.value, growth);
     }
   }
   return { growths, deletions };
 }
 
-/** The bytes of each key of the prefix that is in one of the ranges. The ranges may overlap. */
+/** Yields the size of each stored key-value that is under `prefix` and within one of the ranges. The ranges may overlap. */
 function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyRange[]): Generator<number> {
   const end = afterPrefix(prefix);
   let scannedUpTo = prefix;

@@ -12,9 +12,7 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/**
- * A row that must be equal on all members, but that they can't derive identically from their own etcd data.
- */
+/** A row that must be equal on all members after a migration from etcd, but that the members can't each derive identically from their own etcd data. */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -66,15 +64,12 @@ export class LoadedState {
     batch.write({ sync: false });
   }
 
-  /**
-   * Returns a hash over the index, all readable versions, and the ids of the leases. It may be called only
-   * before `seal` or `adopt`.
-   */
+  /** Returns a hash over the applied index, all readable key versions, and the ids of the leases. Must be called before `seal` or `adopt`. */
   hash(): number {
     const { index, revision, compactRevision } = this.position;
-    const versions = this.#hash.hashFrom(this.#store, compactRevision);
-    const leases = this.leases().map(({ id }) => id);
-    return crc32(utf8([index, revision, compactRevision, versions, leases.join(" ")].join()));
+    const versionsHash = this.#hash.hashFrom(this.#store, compactRevision);
+    const leaseIds = this.leases().map(({ id }) => id);
+    return crc32(utf8([index, revision, compactRevision, versionsHash, leaseIds.join(" ")].join()));
   }
 
   /**
@@ -92,7 +87,7 @@ export class LoadedState {
     return this.#sharedRows();
   }
 
-  /** Takes the rows of the member that has sealed a state with the same hash, and makes the state durable. */
+  /** Replaces this member's shared rows with those of the member that called `seal`, and makes the state durable. Both members must have the same `hash()`. */
   adopt(rows: readonly SharedRow[]): void {
     const batch = this.#store.batch();
     for (const { column, key } of this.#sharedRows()) batch.del(column, key);
@@ -108,17 +103,17 @@ export class LoadedState {
   }
 
   #sharedRows(): SharedRow[] {
-    const shared: SharedRow[] = [];
-    using meta = this.#store.scan("meta", EMPTY_BYTES, undefined);
-    for (let row = meta.next(); row !== undefined; row = meta.next()) {
-      const name = metaRowKind(row.key);
-      if (name !== undefined && META_ROWS[name] === "cluster")
-        shared.push({ column: "meta", key: copyBytes(row.key), value: copyBytes(row.value) });
+    const sharedRows: SharedRow[] = [];
+    using metaRows = this.#store.scan("meta", EMPTY_BYTES, undefined);
+    for (let row = metaRows.next(); row !== undefined; row = metaRows.next()) {
+      const rowKind = metaRowKind(row.key);
+      if (rowKind !== undefined && META_ROWS[rowKind] === "cluster")
+        sharedRows.push({ column: "meta", key: copyBytes(row.key), value: copyBytes(row.value) });
     }
-    using leases = this.#store.scan("lease", ALL_RECORDS.from, ALL_RECORDS.to);
-    for (let row = leases.next(); row !== undefined; row = leases.next())
-      shared.push({ column: "lease", key: copyBytes(row.key), value: copyBytes(row.value) });
-    return shared;
+    using leaseRows = this.#store.scan("lease", ALL_RECORDS.from, ALL_RECORDS.to);
+    for (let row = leaseRows.next(); row !== undefined; row = leaseRows.next())
+      sharedRows.push({ column: "lease", key: copyBytes(row.key), value: copyBytes(row.value) });
+    return sharedRows;
   }
 
   /**
@@ -129,11 +124,11 @@ export class LoadedState {
   #addToHash(events: readonly Event[], storedRevision: Revision): void {
     const currentHashes = new Map<string, number | undefined>();
     for (const { kind, main, kv, supersededRevision } of events) {
-      const name = binaryString(kv.key);
-      const isStored = !currentHashes.has(name) && supersededRevision !== 0;
-      const supersededHash = isStored ? this.#hashAt(kv.key, storedRevision) : currentHashes.get(name);
+      const binaryKey = binaryString(kv.key);
+      const isStored = !currentHashes.has(binaryKey) && supersededRevision !== 0;
+      const supersededHash = isStored ? this.#hashAt(kv.key, storedRevision) : currentHashes.get(binaryKey);
       const newHash = kind === "put" ? hashOfVersion(kv) : undefined;
-      currentHashes.set(name, newHash);
+      currentHashes.set(binaryKey, newHash);
       this.#hash.recordChange(main, supersededHash, newHash);
     }
   }

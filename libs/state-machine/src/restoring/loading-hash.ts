@@ -13,25 +13,26 @@ import type { KeyValue } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
 
 /**
- * The rows of `meta` that exist while a store is loaded, one for each batch that supersedes versions:
+ * While a store is loaded from etcd, each batch that supersedes key versions writes one temporary row into `meta`:
  *
- *   "loading-ended", last revision (8)    for each revision: the revision (8), and the sum of the versions that ended before it (4)
+ * - key: "loading-ended", the batch's last revision (8 bytes)
+ * - value, for each revision: the revision (8 bytes), and the sum of the hashes of the versions that were superseded before it (4 bytes)
  */
-const PREFIX = utf8("loading-ended");
+const HASH_ROW_PREFIX = utf8("loading-ended");
 const RECORD_BYTES = 12;
 
-const fields = new Uint8Array(36);
+const fieldsScratch = new Uint8Array(36);
 
 export function hashOfVersion({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
-  // `writeLease` needs zeros.
-  fields.fill(0);
-  writeUint64(fields, 0, createRevision);
-  writeUint64(fields, 8, modRevision);
-  writeUint64(fields, 16, version);
-  writeLease(fields, 24, lease);
-  writeUint32(fields, 32, key.length);
-  const head = crc32(key, crc32(fields));
-  return value.length === 0 ? head : crc32(value, head);
+  // `writeLease` expects a zeroed buffer.
+  fieldsScratch.fill(0);
+  writeUint64(fieldsScratch, 0, createRevision);
+  writeUint64(fieldsScratch, 8, modRevision);
+  writeUint64(fieldsScratch, 16, version);
+  writeLease(fieldsScratch, 24, lease);
+  writeUint32(fieldsScratch, 32, key.length);
+  const hashWithoutValue = crc32(key, crc32(fieldsScratch));
+  return value.length === 0 ? hashWithoutValue : crc32(value, hashWithoutValue);
 }
 
 export interface LoadingSums {
@@ -41,31 +42,24 @@ export interface LoadingSums {
   readonly ended: number;
 }
 
-/**
- * A hash of all readable versions that is kept up to date while a store is loaded, so that members can
- * compare their stores without reading them. It is made of sums, and so doesn't depend on which compacted
- * versions a member has seen.
- */
+/** A hash of all readable key versions, updated incrementally while a store is loaded from etcd. With it, members can compare their stores without reading them. The hash is made of sums, so it doesn't depend on which compacted versions a member has seen. */
 export class LoadingHash implements LoadingSums {
   current: number;
   ended: number;
   /** The records for the next row that `flush` writes. */
-  #revisions: { readonly main: number; readonly endedBefore: number }[] = [];
+  #pendingRecords: { readonly main: number; readonly endedBefore: number }[] = [];
 
   constructor({ current, ended }: LoadingSums) {
     this.current = current;
     this.ended = ended;
   }
 
-  /**
-   * Records a change at revision `main`, which supersedes one version and creates another. Either hash may be
-   * missing.
-   */
-  recordChange(main: number, supersededHash: number | undefined, newHash: number | undefined): void {
+  /** Records a change of a key at `revision`. `supersededHash` is missing if the key is new, and `newHash` is missing if the key is deleted. */
+  recordChange(revision: number, supersededHash: number | undefined, newHash: number | undefined): void {
     this.current = (this.current + (newHash ?? 0) - (supersededHash ?? 0)) >>> 0;
     if (supersededHash === undefined) return;
-    if (this.#revisions.at(-1)?.main !== main) this.#revisions.push({ main, endedBefore: this.ended });
-    this.ended = (this.ended + supersededHash + (main >>> 0)) >>> 0;
+    if (this.#pendingRecords.at(-1)?.main !== revision) this.#pendingRecords.push({ main: revision, endedBefore: this.ended });
+    this.ended = (this.ended + supersededHash + (revision >>> 0)) >>> 0;
   }
 
   /** Removes the hash of a current version, as if that version had never existed. */
@@ -73,22 +67,22 @@ export class LoadingHash implements LoadingSums {
     this.current = (this.current - versionHash) >>> 0;
   }
 
-  /** Writes the pending records as one row. It must be called between two revisions. */
+  /** Writes the pending records as one row. Must not be called in the middle of a revision's changes. */
   flush(batch: StateBatch): void {
-    const last = this.#revisions.at(-1);
+    const last = this.#pendingRecords.at(-1);
     if (last === undefined) return;
-    const row = new Uint8Array(this.#revisions.length * RECORD_BYTES);
-    for (const [index, { main, endedBefore }] of this.#revisions.entries()) {
+    const row = new Uint8Array(this.#pendingRecords.length * RECORD_BYTES);
+    for (const [index, { main, endedBefore }] of this.#pendingRecords.entries()) {
       writeUint64(row, index * RECORD_BYTES, main);
       writeUint32(row, index * RECORD_BYTES + 8, endedBefore);
     }
     batch.put("meta", rowKey(last.main), row);
-    this.#revisions = [];
+    this.#pendingRecords = [];
   }
 
-  /** The hash of what can be read from `compactRevision` on. All changes must be flushed. */
+  /** Returns the hash of all key versions that stay readable after a compaction at `compactRevision`. All changes must be flushed first. */
   hashFrom(view: StateView, compactRevision: number): number {
-    using rows = view.scan("meta", rowKey(compactRevision + 1), afterPrefix(PREFIX));
+    using rows = view.scan("meta", rowKey(compactRevision + 1), afterPrefix(HASH_ROW_PREFIX));
     const row = rows.next()?.value;
     let offset = 0;
     while (row !== undefined && readUint64(row, offset) <= compactRevision) offset += RECORD_BYTES;
@@ -99,9 +93,9 @@ export class LoadingHash implements LoadingSums {
     return crc32(sums);
   }
 
-  /** Deletes the rows that no compact revision from `compactRevision` on needs. */
+  /** Deletes the hash rows that are needed only for compact revisions below `compactRevision`. */
   static compact(view: StateView, batch: StateBatch, compactRevision: number): void {
-    using rows = view.scan("meta", PREFIX, rowKey(compactRevision + 1), { keysOnly: true });
+    using rows = view.scan("meta", HASH_ROW_PREFIX, rowKey(compactRevision + 1), { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) batch.del("meta", row.key);
   }
 }
@@ -109,5 +103,5 @@ export class LoadingHash implements LoadingSums {
 function rowKey(main: number): Uint8Array {
   const revision = new Uint8Array(8);
   writeUint64(revision, 0, main);
-  return concatBytes([PREFIX, revision]);
+  return concatBytes([HASH_ROW_PREFIX, revision]);
 }

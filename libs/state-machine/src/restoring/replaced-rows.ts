@@ -9,66 +9,58 @@ const BUFFERED_LEASES_MAX = 100_000;
 
 type Rows = Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>;
 
-/**
- * Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only those
- * of the last backup matter. They are kept in memory, because restoring a day of continuous backup would
- * otherwise write and delete them 86,400 times.
- */
+/** Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only the last backup's rows matter. Without the buffer, restoring a day of continuous backup (one segment per second) would write and delete the rows 86,400 times. */
 export class ReplacedRows {
-  #meta: Rows = new Map();
-  /** A lease that has ended has an empty value, until `flush`. */
-  #leases: Rows = new Map();
-  /** True once a backup had all leases, and not only those that changed. */
+  #metaRows: Rows = new Map();
+  /** The buffered lease rows. A lease that has ended has an empty value, and `flush` deletes its row. */
+  #leaseRows: Rows = new Map();
+  /** True if a buffered backup listed all leases, and not only the changed leases. */
   #hasAllLeases = false;
-  #isLeaseListOpen = false;
+  #isReadingFullLeaseList = false;
 
   /** A view of the current backup's rows of `meta`. */
   readonly view: Pick<StateView, "get"> = {
-    get: (_column, key) => this.#meta.get(binaryString(key))?.value,
+    get: (_column, key) => this.#metaRows.get(binaryString(key))?.value,
   };
 
   constructor(private readonly store: RestoringStore) {}
 
   beginBackup(): void {
-    if (this.#leases.size > BUFFERED_LEASES_MAX) this.flush();
-    this.#meta = new Map();
-    this.#isLeaseListOpen = false;
+    if (this.#leaseRows.size > BUFFERED_LEASES_MAX) this.flush();
+    this.#metaRows = new Map();
+    this.#isReadingFullLeaseList = false;
   }
 
-  /**
-   * Adds rows of `meta`, `lease` or `CHANGED_LEASES`.
-   *
-   * @param rows Of `meta`, `lease` or `CHANGED_LEASES`.
-   */
+  /** Buffers rows of `meta`, `lease` or `CHANGED_LEASES`. */
   add({ column, keys, values }: RestoredRows): void {
-    if (column === "lease" && !this.#isLeaseListOpen) {
-      this.#leases = new Map();
-      this.#isLeaseListOpen = true;
+    if (column === "lease" && !this.#isReadingFullLeaseList) {
+      this.#leaseRows = new Map();
+      this.#isReadingFullLeaseList = true;
       this.#hasAllLeases = true;
     }
     for (const [index, key] of keys.entries()) {
       const value = values[index]!;
-      // The keys of each lease are attached again at the end of a restore.
-      if (column !== "meta" && isRecordKey(key)) setCopy(this.#leases, key, value);
+      // Rows that attach keys to leases are skipped, because the end of the restore rebuilds them.
+      if (column !== "meta" && isRecordKey(key)) setCopy(this.#leaseRows, key, value);
       if (column === "meta" && !isMemberLocalRow(column, key))
-        setCopy(this.#meta, key, withoutTokenKey(column, key, value));
+        setCopy(this.#metaRows, key, withoutTokenKey(column, key, value));
     }
   }
 
   /** Writes the buffered rows. */
   flush(): void {
     const { store } = this;
-    if (this.#meta.size === 0) return;
+    if (this.#metaRows.size === 0) return;
     store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
     if (this.#hasAllLeases) store.clearRange("lease", ALL_RECORDS.from, ALL_RECORDS.to);
     const batch = store.batch();
-    for (const { key, value } of this.#meta.values()) batch.put("meta", key, value);
-    for (const { key, value } of this.#leases.values())
+    for (const { key, value } of this.#metaRows.values()) batch.put("meta", key, value);
+    for (const { key, value } of this.#leaseRows.values())
       if (value.length === 0) batch.del("lease", key);
       else batch.put("lease", key, value);
     batch.write({ sync: false });
-    this.#meta = new Map();
-    this.#leases = new Map();
+    this.#metaRows = new Map();
+    this.#leaseRows = new Map();
     this.#hasAllLeases = false;
   }
 }

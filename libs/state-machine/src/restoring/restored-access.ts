@@ -5,7 +5,7 @@ import { QUOTA_ROWS, tryDecodeQuotaRow } from "../quotas/quota-rows";
 import { storeUncountedQuotas } from "./restored-quotas";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
 
-/** The users, roles and quotas of a store. They have no history. */
+/** The users, roles and quotas of a store. Unlike keys, these have no older versions. */
 export interface AuthAndQuotas {
   readonly auth: AuthState;
   readonly quotas: readonly QuotaDefinition[];

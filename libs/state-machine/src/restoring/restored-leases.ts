@@ -4,16 +4,12 @@ import { leaseOfLatest } from "@quorate/mvcc";
 import { ALL_ATTACHMENTS, attachmentKey, encodeRecord, recordKey } from "../lease-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
-/**
- * The TTL in seconds of a lease that was granted and ended between two backups. No backup has it, so only its
- * id is known, from its keys. A client that still uses the lease renews it within an hour, and the keys of
- * other leases don't stay for ever.
- */
+/** The TTL, in seconds, that a restore gives to a lease whose record is in no backup. Such a lease was granted and ended between two backups, so only its id is known, from its keys. Within an hour, a client that still uses the lease renews it. The keys of an unused lease expire after that hour. */
 export const RESTORED_LEASE_TTL_SECONDS = 3600;
 const BATCH_ROWS = 1000;
 
 /**
- * Attaches exactly the existing keys to their leases and creates missing leases. Reads all of `latest`, and
+ * Rebuilds the attachments of keys to leases, and creates missing leases. Reads all current keys, and
  * yields now and then.
  *
  * @param sequence The grant sequence of created leases.
@@ -24,14 +20,14 @@ export function* repairLeases(store: RestoringStore, sequence: number): Generato
   let batch = store.batch();
   let rowsInBatch = 0;
   using rows = store.scan("latest", EMPTY_BYTES, undefined, { expect: Infinity });
-  for (let row = rows.next(), read = 1; row !== undefined; row = rows.next(), read += 1) {
-    if (read % STEP_ROWS === 0) yield;
+  for (let row = rows.next(), rowsRead = 1; row !== undefined; row = rows.next(), rowsRead += 1) {
+    if (rowsRead % STEP_ROWS === 0) yield;
     const lease = leaseOfLatest(row.value);
     if (lease === NO_LEASE) continue;
     batch.put("lease", attachmentKey(lease, row.key), EMPTY_BYTES);
-    const record = recordKey(lease);
-    if (store.get("lease", record) === undefined)
-      batch.put("lease", record, encodeRecord({ id: lease, ...missingLeaseFields }));
+    const leaseRowKey = recordKey(lease);
+    if (store.get("lease", leaseRowKey) === undefined)
+      batch.put("lease", leaseRowKey, encodeRecord({ id: lease, ...missingLeaseFields }));
     rowsInBatch += 1;
     if (rowsInBatch < BATCH_ROWS) continue;
     batch.write({ sync: false });

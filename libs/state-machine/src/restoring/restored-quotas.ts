@@ -11,27 +11,27 @@ import { STEP_ROWS, type RestoringStore } from "./restoring-store";
  * those of an earlier revision.
  */
 export function* recountQuotas(store: RestoringStore, revision: Revision): Generator<void, void> {
-  const keys = new ScratchMemory();
-  const rows = new ScratchMemory();
+  const keyScratch = new ScratchMemory();
+  const rowScratch = new ScratchMemory();
   const batch = store.batch();
   for (const account of storedAccounts(store, "prefix")) {
     account.resetCounts();
     do yield void account.count(store, STEP_ROWS);
     while (account.firstUncountedKey !== undefined);
     account.history.dropAfter(revision);
-    batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
+    batch.put("meta", accountKey(account, keyScratch), encodeAccount(account, rowScratch));
   }
   batch.write({ sync: false });
 }
 
-/** Stores quotas without their usage. The first leader has their keys counted, as for new quotas. */
+/** Stores quotas without their usage. The first leader then has the keys of each prefix counted, as for a new quota. */
 export function storeUncountedQuotas(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
-  const keys = new ScratchMemory();
-  const rows = new ScratchMemory();
+  const keyScratch = new ScratchMemory();
+  const rowScratch = new ScratchMemory();
   for (const { prefix, user, limits } of quotas) {
     const account =
       user === "" ? new QuotaAccount("prefix", prefix, limits) : new QuotaAccount("user", utf8(user), limits);
     if (user === "") account.resetCounts();
-    batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
+    batch.put("meta", accountKey(account, keyScratch), encodeAccount(account, rowScratch));
   }
 }

@@ -57,26 +57,19 @@ export interface StateLoaderOptions {
   readonly layout?: ValueLayout;
 }
 
-/**
- * A loaded store has this format until its first entry is applied. The format is part of what all members of
- * a takeover must have alike, and prepared data are continued in their layout. So another format needs a new
- * `FORMATS.prepared`.
- */
+/** The storage format version of a store that was loaded from etcd, until its first entry is applied. All members that take over from an etcd cluster must use the same format. Data that was prepared for a takeover earlier is continued in its existing layout. So changing this format needs a new `FORMATS.prepared`. */
 const LOADED_FORMAT = 3;
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
 
 export interface LoadOptions<Progress> {
   /** The highest compact revision that etcd has had so far. */
   readonly compactRevision: Revision;
-  /** A compaction of etcd may have taken away changes of keys that are loaded already. */
+  /** True if etcd may have compacted away changes of keys that are already loaded, so that the history has gaps. */
   readonly hasGaps: boolean;
   readonly progress: Progress;
 }
 
-/**
- * The key of a JSON row of `meta` with the loader's state. It is also the prefix of all other rows that exist
- * only during the loading.
- */
+/** The key of the JSON row in `meta` that holds the loader's state. This key is also the prefix of all other rows that exist only during the loading. */
 const LOADING_ROW_KEY = utf8("loading");
 
 interface LoadingRow<Progress> extends LoadingSums {
@@ -109,11 +102,11 @@ export class StateLoader<Progress> {
     this.#store = store;
     this.#options = options;
     this.#layout = options.layout ?? LOADED_LAYOUT;
-    const text = store.get("meta", LOADING_ROW_KEY);
-    const row = text && (JSON.parse(decodeUtf8(text)) as LoadingRow<Progress>);
-    this.#hash = new LoadingHash(row ?? { current: 0, ended: 0 });
-    this.#storedBytes = row?.storedBytes ?? 0;
-    this.#progress = row?.note;
+    const rowBytes = store.get("meta", LOADING_ROW_KEY);
+    const loadingRow = rowBytes && (JSON.parse(decodeUtf8(rowBytes)) as LoadingRow<Progress>);
+    this.#hash = new LoadingHash(loadingRow ?? { current: 0, ended: 0 });
+    this.#storedBytes = loadingRow?.storedBytes ?? 0;
+    this.#progress = loadingRow?.note;
   }
 
   /** The caller's last stored progress; `undefined` if nothing was loaded, or the loading has finished. */
@@ -152,13 +145,10 @@ export class StateLoader<Progress> {
     this.#storedBytes += session.flush();
     this.#hash.flush(batch);
     this.#progress = progress;
-    this.#write(batch);
+    this.#writeWithLoadingRow(batch);
   }
 
-  /**
-   * Removes keys that etcd has deleted, if a compaction took the deletes away before they were loaded. Each
-   * key must be named once.
-   */
+  /** Removes keys that etcd has deleted, but whose delete events were compacted before they could be loaded. `keys` must have no duplicates. */
   removeKeys(keys: readonly Uint8Array[]): void {
     if (keys.length === 0) return;
     const batch = this.#store.batch();
@@ -170,7 +160,7 @@ export class StateLoader<Progress> {
       this.#hash.removeVersion(hashOfVersion(removed.kv));
       this.#moveToLease(batch, key, removed.kv.lease, NO_LEASE);
     }
-    this.#write(batch);
+    this.#writeWithLoadingRow(batch);
   }
 
   /**
@@ -180,22 +170,22 @@ export class StateLoader<Progress> {
    * @returns True if more steps are needed.
    */
   compactStep(compactRevision: Revision, budget: number): boolean {
-    const before = loadCompaction(this.#store);
-    if (before.done >= compactRevision) return false;
+    const previousProgress = loadCompaction(this.#store);
+    if (previousProgress.done >= compactRevision) return false;
     const batch = this.#store.batch();
     const limits = { budget, inlineBytesMax: this.#layout.updatedInlineBytesMax };
-    const { progress, freedBytes } = compactEvents(this.#store, batch, before, compactRevision, limits);
+    const { progress, freedBytes } = compactEvents(this.#store, batch, previousProgress, compactRevision, limits);
     this.#storedBytes -= freedBytes;
     storeCompaction(batch, progress);
-    if (progress.done > before.done) LoadingHash.compact(this.#store, batch, progress.done);
-    this.#write(batch);
+    if (progress.done > previousProgress.done) LoadingHash.compact(this.#store, batch, progress.done);
+    this.#writeWithLoadingRow(batch);
     return progress.done < compactRevision;
   }
 
   /** Stores the caller's progress, and makes everything before it durable. */
   sync(progress: Progress): void {
     this.#progress = progress;
-    this.#write(this.#store.batch(), true);
+    this.#writeWithLoadingRow(this.#store.batch(), true);
   }
 
   /** The current versions of `keys`, in their order. Large values are not read. */
@@ -217,22 +207,22 @@ export class StateLoader<Progress> {
     return storedLeaseKeys(this.#store, id);
   }
 
-  /** Ends the loading. After a crash before the state is sealed, the store must be deleted. */
+  /** Ends the loading. If the process crashes between this call and `LoadedState.seal` or `adopt`, the store must be deleted. */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const batch = this.#store.batch();
     batch.del("meta", LOADING_ROW_KEY);
     for (const lease of leases)
       batch.put("lease", recordKey(lease.id), encodeRecord({ ...lease, sequence: position.index }));
-    this.#detachFromMissing(batch, new Set(leases.map(({ id }) => id)));
+    this.#detachKeysOfMissingLeases(batch, new Set(leases.map(({ id }) => id)));
     storeStoredBytes(batch, this.#storedBytes + leases.length * LEASE_BYTES);
     storeFormat(batch, LOADED_FORMAT);
     storePosition(batch, position);
     storeMembership(batch, membership);
     storeAuth(batch, auth);
     storeUncountedQuotas(batch, quotas);
-    const active = new Alarms(this.#store);
-    for (const alarm of alarms) active.change({ action: "activate", ...alarm });
-    active.flush(batch);
+    const activeAlarms = new Alarms(this.#store);
+    for (const alarm of alarms) activeAlarms.change({ action: "activate", ...alarm });
+    activeAlarms.flush(batch);
     batch.write({ sync: false });
     this.#progress = undefined;
     return new LoadedState(
@@ -242,23 +232,21 @@ export class StateLoader<Progress> {
   }
 
   /**
-   * Handles gaps that a compaction has left in etcd's history. A put that doesn't follow the known version of
-   * its key shows that this version was superseded in a gap. It must not stay readable until the put, so it
-   * is removed, as it was in etcd.
+   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known version of its key, that version was superseded within a gap. The stale version must not stay readable up to the put, so it is removed, as it was in etcd.
    *
-   * @returns The changes without those before a gap of their key.
+   * @returns The changes, without those that precede a gap in the history of their key.
    */
   #closeGaps(changes: readonly LoadedChange[]): readonly LoadedChange[] {
-    const stored = this.versionsOf(changes.map(({ kv }) => kv.key));
+    const storedVersions = this.versionsOf(changes.map(({ kv }) => kv.key));
     const lastVersions = new Map<string, Pick<KeyValue, "createRevision" | "version"> | undefined>();
     const gapIndexByKey = new Map<string, number>();
     for (const [index, { kind, kv }] of changes.entries()) {
-      const name = binaryString(kv.key);
-      const before = lastVersions.has(name) ? lastVersions.get(name) : stored[index];
-      lastVersions.set(name, kind === "put" ? kv : undefined);
-      if (kind === "delete" || before === undefined) continue;
-      if (kv.createRevision !== before.createRevision || kv.version !== before.version + 1)
-        gapIndexByKey.set(name, index);
+      const binaryKey = binaryString(kv.key);
+      const previousVersion = lastVersions.has(binaryKey) ? lastVersions.get(binaryKey) : storedVersions[index];
+      lastVersions.set(binaryKey, kind === "put" ? kv : undefined);
+      if (kind === "delete" || previousVersion === undefined) continue;
+      if (kv.createRevision !== previousVersion.createRevision || kv.version !== previousVersion.version + 1)
+        gapIndexByKey.set(binaryKey, index);
     }
     this.removeKeys([...gapIndexByKey.values()].map((index) => changes[index]!.kv.key));
     return changes.filter(({ kv }, index) => index >= (gapIndexByKey.get(binaryString(kv.key)) ?? 0));
@@ -268,15 +256,15 @@ export class StateLoader<Progress> {
     if (from === to) return;
     if (from !== NO_LEASE) batch.del("lease", attachmentKey(from, key));
     if (to !== NO_LEASE) batch.put("lease", attachmentKey(to, key), EMPTY_BYTES);
-    const attachments = Number(to !== NO_LEASE) - Number(from !== NO_LEASE);
-    this.#storedBytes += attachments * (ATTACHMENT_BYTES + key.length);
+    const attachmentCountDelta = Number(to !== NO_LEASE) - Number(from !== NO_LEASE);
+    this.#storedBytes += attachmentCountDelta * (ATTACHMENT_BYTES + key.length);
   }
 
   /**
    * Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The attachments of
    * existing leases are skipped by a seek.
    */
-  #detachFromMissing(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
+  #detachKeysOfMissingLeases(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
     using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const id = idOfRecordKey(row.key);
@@ -289,7 +277,7 @@ export class StateLoader<Progress> {
     }
   }
 
-  #write(batch: ReturnType<RestoringStore["batch"]>, sync = false): void {
+  #writeWithLoadingRow(batch: ReturnType<RestoringStore["batch"]>, sync = false): void {
     const { current, ended } = this.#hash;
     const row: LoadingRow<Progress> = {
       current,

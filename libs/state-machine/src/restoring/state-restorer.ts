@@ -41,11 +41,11 @@ import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-s
  */
 const REPLAY_LIMITS = { changes: 2000, bytes: 4 * 1024 * 1024 };
 
-/** The columns that `finish` rewrites, so that their size is counted afterwards. */
+/** The columns that `finish` rewrites. Their size can be counted only after that. */
 const REPAIRED_COLUMNS: readonly StateColumn[] = ["lease"];
 const INCREMENTALLY_COUNTED_COLUMNS = DATA_COLUMNS.filter((column) => !REPAIRED_COLUMNS.includes(column));
 
-/** The backups don't make up the requested state. */
+/** Thrown when the requested state can't be built from the given backups. */
 export class RestoreError extends Error {
   override readonly name = "RestoreError";
   readonly code = "restore";
@@ -75,24 +75,21 @@ export interface StateRestorerOptions {
  */
 export class StateRestorer {
   readonly #store: RestoringStore;
-  readonly #target: Revision;
+  readonly #targetRevision: Revision;
   readonly #access: AuthAndQuotas | undefined;
   readonly #layout: ValueLayout;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
-  readonly #replaced: ReplacedRows;
-  #kind: "full" | "incremental" | undefined;
+  readonly #bufferedRows: ReplacedRows;
+  #currentBackupKind: "full" | "incremental" | undefined;
   #revision = 0 as Revision;
   /** The revision at which the current backup began. */
   #backupStartRevision = 0 as Revision;
-  /** The changes that wait for their replay, and the size of their rows. */
-  #changes: Event[] = [];
-  #changedBytes = 0;
-  /** The revision that the store has, without `#changes`. */
+  /** The changes that are not replayed yet. `#pendingChangeBytes` is the size of their rows. */
+  #pendingChanges: Event[] = [];
+  #pendingChangeBytes = 0;
+  /** The revision of the store, without `#pendingChanges`. */
   #storedRevision = 0 as Revision;
-  /**
-   * The size of {@link INCREMENTALLY_COUNTED_COLUMNS}, which saves a pass over all rows. `undefined`:
-   * unknown.
-   */
+  /** The running size in bytes of {@link INCREMENTALLY_COUNTED_COLUMNS}, or `undefined` if it is unknown. Keeping this count saves a pass over all rows at the end. */
   #countedBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
@@ -100,47 +97,48 @@ export class StateRestorer {
     { target, access, layout = VALUE_LAYOUT }: StateRestorerOptions,
     { store }: { readonly store: RestoringStore },
   ) {
-    this.#target = target as Revision;
+    this.#targetRevision = target as Revision;
     this.#access = access;
     this.#layout = layout;
     this.#store = store;
-    this.#replaced = new ReplacedRows(store);
+    this.#bufferedRows = new ReplacedRows(store);
   }
 
   begin(kind: "full" | "incremental"): void {
-    invariant(this.#kind === undefined, "one backup ends before the next begins");
+    invariant(this.#currentBackupKind === undefined, "one backup ends before the next begins");
     invariant((kind === "full") === (this.#revision === 0), "a full backup comes first, and only one");
-    this.#kind = kind;
+    this.#currentBackupKind = kind;
     this.#backupStartRevision = this.#revision;
-    this.#replaced.beginBackup();
+    this.#bufferedRows.beginBackup();
   }
 
   /**
+   * Adds rows of the current backup.
+   *
    * @throws {RestoreError} This build doesn't know such rows.
-   * @throws {ReplayMismatchError} Changes don't follow those before them. This may show only in a later call,
-   *   up to `finish`.
-   * @throws {UnsupportedVersionError} A newer build wrote them.
+   * @throws {ReplayMismatchError} A change doesn't follow from the earlier changes. This may show only in a later call, up to `finish`.
+   * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
   rows(rows: RestoredRows): void {
     const { column, keys, values } = rows;
-    invariant(this.#kind !== undefined, "rows belong to a backup");
-    if (column === CHANGED_LEASES && this.#kind === "incremental") return this.#replaced.add(rows);
+    invariant(this.#currentBackupKind !== undefined, "rows belong to a backup");
+    if (column === CHANGED_LEASES && this.#currentBackupKind === "incremental") return this.#bufferedRows.add(rows);
     if (!isStateColumn(column))
       throw new RestoreError(`The backup has rows of the column "${column}", which this build doesn't know`);
     const { inIncrementalBackups } = COLUMN_USES[column];
-    if (this.#kind === "full") {
+    if (this.#currentBackupKind === "full") {
       const batch = this.#store.batch();
       for (const [index, key] of keys.entries())
         batch.put(column, key, withoutTokenKey(column, key, values[index]!));
       batch.write({ sync: false });
-      if (column === "meta") loadFormat(this.#store); // refuses a newer one
+      if (column === "meta") loadFormat(this.#store); // throws if the format is too new
       if (INCREMENTALLY_COUNTED_COLUMNS.includes(column))
         this.#addCountedBytes(totalLength(keys) + totalLength(values));
       return;
     }
     if (inIncrementalBackups === "all") {
-      this.#replaced.add(rows);
-      loadFormat(this.#replaced.view); // refuses a newer one
+      this.#bufferedRows.add(rows);
+      loadFormat(this.#bufferedRows.view); // throws if the format is too new
       return;
     }
     if (inIncrementalBackups === "none")
@@ -152,10 +150,10 @@ export class StateRestorer {
 
   /** @throws {RestoreError} Rows are missing. */
   end(): void {
-    invariant(this.#kind !== undefined, "a backup ends after it has begun");
-    if (this.#kind === "full") this.#endFull(loadPosition(this.#store));
-    else this.#endIncremental(loadPosition(this.#replaced.view));
-    this.#kind = undefined;
+    invariant(this.#currentBackupKind !== undefined, "a backup ends after it has begun");
+    if (this.#currentBackupKind === "full") this.#endFull(loadPosition(this.#store));
+    else this.#endIncremental(loadPosition(this.#bufferedRows.view));
+    this.#currentBackupKind = undefined;
   }
 
   /**
@@ -170,37 +168,37 @@ export class StateRestorer {
   *finish(bootstrap?: RestoreBootstrap, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
     const store = this.#store;
     this.flush();
-    if (this.#revision !== this.#target)
+    if (this.#revision !== this.#targetRevision)
       throw new RestoreError(
-        `The backups end at revision ${this.#revision}, but revision ${this.#target} was requested`,
+        `The backups end at revision ${this.#revision}, but revision ${this.#targetRevision} was requested`,
       );
-    const before = loadPosition(store);
-    if (before.compactRevision > this.#target)
+    const restoredPosition = loadPosition(store);
+    if (restoredPosition.compactRevision > this.#targetRevision)
       throw new RestoreError(
-        `Revision ${this.#target} is compacted in these backups: the oldest one left is ${before.compactRevision}`,
+        `Revision ${this.#targetRevision} is compacted in these backups: the oldest one left is ${restoredPosition.compactRevision}`,
       );
     const membership = loadMembership(store, CLUSTER_VERSION_MAX);
-    yield* repairLeases(store, before.index);
+    yield* repairLeases(store, restoredPosition.index);
     if (this.#access !== undefined) replaceAccess(store, this.#access);
-    yield* recountQuotas(store, this.#target);
-    const revision = (this.#target + (bootstrap?.bumpRevision ?? 0)) as Revision;
+    yield* recountQuotas(store, this.#targetRevision);
+    const revision = (this.#targetRevision + (bootstrap?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)
       throw new RestoreError(
-        `Cannot raise revision ${this.#target} by ${revision - this.#target}: above ${RESTORED_REVISION_MAX} the cluster could run out of revisions`,
+        `Cannot raise revision ${this.#targetRevision} by ${revision - this.#targetRevision}: above ${RESTORED_REVISION_MAX} the cluster could run out of revisions`,
       );
-    const isBumped = revision > this.#target;
+    const isBumped = revision > this.#targetRevision;
     const position: AppliedPosition = {
-      index: before.index,
-      term: bootstrap === undefined ? before.term : FIRST_TERM,
+      index: restoredPosition.index,
+      term: bootstrap === undefined ? restoredPosition.term : FIRST_TERM,
       revision,
-      compactRevision: isBumped ? revision : before.compactRevision,
-      effectHash: bootstrap?.seed ?? before.effectHash,
+      compactRevision: isBumped ? revision : restoredPosition.compactRevision,
+      effectHash: bootstrap?.seed ?? restoredPosition.effectHash,
     };
     this.#write((batch) => {
       storeFormat(batch, STATE_FORMAT);
       storePosition(batch, position);
       if (bootstrap !== undefined) storeMembership(batch, bootstrapMembership(membership, bootstrap));
-      // The size is counted again below. The alarms belong to former members.
+      // Delete the stored size, which is counted again below, and the alarms, which belong to the former members.
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
@@ -223,17 +221,14 @@ export class StateRestorer {
    */
   hashKv(compactRevision?: number): IncrementalHash {
     this.flush();
-    const compacted = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
-    return new KeyValueHash(this.#store, this.#revision, compacted);
+    const effectiveCompactRevision = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
+    return new KeyValueHash(this.#store, this.#revision, effectiveCompactRevision);
   }
 
-  /**
-   * Writes all changes so far. The store then has their whole history, of which `finish` would compact the
-   * older part.
-   */
+  /** Writes all buffered changes. The store then holds the full history of the backups, until `finish` compacts the older part. */
   flush(): void {
     this.#replay();
-    this.#replaced.flush();
+    this.#bufferedRows.flush();
   }
 
   *#storedBytes(): Generator<undefined, number> {
@@ -246,20 +241,20 @@ export class StateRestorer {
   }
 
   #endFull({ revision, compactRevision }: AppliedPosition): void {
-    this.#storedRevision = Math.min(revision, this.#target) as Revision;
+    this.#storedRevision = Math.min(revision, this.#targetRevision) as Revision;
     this.#revision = this.#storedRevision;
-    if (revision < this.#target) return;
-    if (this.#target < compactRevision)
+    if (revision < this.#targetRevision) return;
+    if (this.#targetRevision < compactRevision)
       throw new RestoreError(
-        `Revision ${this.#target} is compacted in the full backup: the oldest one left is ${compactRevision}`,
+        `Revision ${this.#targetRevision} is compacted in the full backup: the oldest one left is ${compactRevision}`,
       );
-    rollbackTo(this.#store, this.#target, (fill) => this.#write(fill));
-    if (revision > this.#target) this.#countedBytes = undefined;
+    rollbackTo(this.#store, this.#targetRevision, (fill) => this.#write(fill));
+    if (revision > this.#targetRevision) this.#countedBytes = undefined;
   }
 
   #endIncremental({ revision }: AppliedPosition): void {
-    const expected = Math.min(revision, this.#target);
-    if (this.#revision < expected)
+    const expectedRevision = Math.min(revision, this.#targetRevision);
+    if (this.#revision < expectedRevision)
       throw new RestoreError(
         `The backup is incomplete: its changes end at revision ${this.#revision} instead of ${revision}`,
       );
@@ -268,24 +263,22 @@ export class StateRestorer {
   #addChanges(key: Uint8Array, row: Uint8Array): void {
     // Copied, because a view would keep the whole chunk in memory.
     for (const event of decodeEventRow(key, copyBytes(row))) {
-      if (event.main <= this.#backupStartRevision || event.main > this.#target) continue;
-      const isFull =
-        this.#changes.length >= REPLAY_LIMITS.changes || this.#changedBytes >= REPLAY_LIMITS.bytes;
-      if (event.sub === 0 && isFull) this.#replay();
-      this.#changes.push(event);
+      if (event.main <= this.#backupStartRevision || event.main > this.#targetRevision) continue;
+      const isBufferFull =
+        this.#pendingChanges.length >= REPLAY_LIMITS.changes || this.#pendingChangeBytes >= REPLAY_LIMITS.bytes;
+      if (event.sub === 0 && isBufferFull) this.#replay();
+      this.#pendingChanges.push(event);
       this.#revision = event.main;
     }
-    if (this.#changes.length > 0) this.#changedBytes += row.length;
+    if (this.#pendingChanges.length > 0) this.#pendingChangeBytes += row.length;
   }
 
-  /**
-   * Replays the buffered changes together, because one lookup of many keys costs far less than one for each.
-   */
+  /** Replays the buffered changes together, because one lookup of many keys costs far less than a lookup per key. */
   #replay(): void {
-    const changes = this.#changes;
+    const changes = this.#pendingChanges;
     if (changes.length === 0) return;
-    this.#changes = [];
-    this.#changedBytes = 0;
+    this.#pendingChanges = [];
+    this.#pendingChangeBytes = 0;
     const session = new ReplaySession(
       { revision: this.#storedRevision, layout: this.#layout },
       { view: this.#store, recorder: this.#recorder },
@@ -314,5 +307,5 @@ function totalLength(parts: readonly Uint8Array[]): number {
   return parts.reduce((bytes, { length }) => bytes + length, 0);
 }
 
-/** The term of the last entry before the log of a restored member. */
+/** The term of the entry that precedes the first log entry of a restored member. */
 export const FIRST_TERM = 1;
