@@ -13,9 +13,9 @@ store.write((session) => session.put(putRequest("b", "z")));
 store.write((session) => session.put(putRequest("a", "m", { lease: lease(5n) })));
 
 const TRUE_FOR: Record<string, readonly Result[]> = {
-  broker: ["less", "not-equal"],
+  below: ["less", "not-equal"],
   same: ["equal"],
-  startDependents: ["greater", "not-equal"],
+  above: ["greater", "not-equal"],
   never: [],
 };
 const RESULTS: readonly Result[] = ["equal", "greater", "less", "not-equal"];

@@ -181,7 +181,7 @@ describe("CallQueue", () => {
   ])(
     "holds little only while memory is short (%s), and always takes small calls and deletes",
     (isShort, expected) => {
-      const { push, flood, refused } = build({ memory: { isUnderPressure: isShort, took() {} } });
+      const { push, flood, refused } = build({ memory: { isUnderPressure: isShort, recordAllocation() {} } });
       flood(7, () => ({ bytes: 1024 * KIB }));
       push("small");
       for (let at = 0; at < 3000; at += 1) push("delete", { kind: "delete-range" });

@@ -11,7 +11,7 @@ import { ThreadRef } from "./thread-ref";
  * are cloned.
  */
 const ECHO = `
-import { contained } from "@quorate/service";
+import { guardTelemetry } from "@quorate/telemetry";
 import { runThread } from "./thread-main";
 const codec = {
   write: (n, record) => n % 2 === 0 && (record.number(n), true),
@@ -20,7 +20,7 @@ const codec = {
   unpack: (value) => value,
 };
 runThread({ messages: codec, reports: codec }, async (_, reports) => ({
-  actor: { receive(n) { if (n < 0) throw new Error("negative"); contained("metrics", () => BigInt(n)); reports.tell(n); } },
+  actor: { receive(n) { if (n < 0) throw new Error("negative"); guardTelemetry("metrics", () => BigInt(n)); reports.tell(n); } },
   started: {},
   close: async () => {},
 }));`;

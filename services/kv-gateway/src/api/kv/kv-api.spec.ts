@@ -101,7 +101,7 @@ describe("KvApi", () => {
     nodes[0].leads(5);
     time.advance(1000);
     const [key, rangeEnd] = [utf8("k"), utf8("l")];
-    const limits = { sendAlone: { key }, long: { key, rangeEnd }, short: { key, rangeEnd, limit: 100 } };
+    const limits = { single: { key }, long: { key, rangeEnd }, short: { key, rangeEnd, limit: 100 } };
     for (const request of Object.values(limits))
       gateway.kv.range(etcdserverpb.RangeRequest.encode(request).finish(), CONTEXT, () => undefined);
     time.advance(10);

@@ -20,7 +20,7 @@ const PATHS = [
   ],
   ...["services/specs/shop/api", "serving.knative.dev/services/shop/api", "zoo.example.com/mice/shop/a"],
 ];
-const KINDS: Readonly<Record<string, string>> = { services: "Service", mice: "Mouse", itemsLabel: "Thing" };
+const KINDS: Readonly<Record<string, string>> = { services: "Service", mice: "Mouse", things: "Thing" };
 
 /** Returns the paths that are read and then kept, once for each part that has them. */
 function selected(flags: SelectionFlags): string[] {
