@@ -2,7 +2,7 @@ import type { Failure } from "./failure";
 import { JsonError } from "./json";
 
 /** The names of the gRPC status codes, by number. */
-const CODES = [
+const GRPC_CODE_NAMES = [
   "OK",
   "CANCELLED",
   "UNKNOWN",
@@ -46,7 +46,7 @@ const CODES = [
  *
  * For `UNAVAILABLE`, `DEADLINE_EXCEEDED` and `CANCELLED`, look at `outcome` before a write is repeated.
  */
-export type QuorateErrorCode = Exclude<(typeof CODES)[number], "OK">;
+export type QuorateErrorCode = Exclude<(typeof GRPC_CODE_NAMES)[number], "OK">;
 
 /**
  * Whether a failed call may have changed something. "definite": it had no effect and never will. "unknown":
@@ -95,14 +95,10 @@ export function invalidArgument(message: string): QuorateError {
   return new QuorateError("INVALID_ARGUMENT", message, "definite");
 }
 
-/**
- * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a
- * second. Their stack traces would cost more CPU time than the calls that succeed, and would show only this
- * library.
- */
+/** Returns the error of a call that has timed out before it was sent. The error has no stack trace. Under overload there are thousands of these errors a second, and their stack traces would cost more CPU time than the calls that succeed, and would show only this library. */
 export function unsentTimeoutError(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
-  Reflect.set(Error, "stackTraceLimit", 0); // it fails quietly if the application has frozen `Error`
+  Reflect.set(Error, "stackTraceLimit", 0); // Reflect.set doesn't throw if the application has frozen `Error`
   const error = new QuorateError("DEADLINE_EXCEEDED", message, "definite", { failure });
   Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   return error;
@@ -122,10 +118,10 @@ export function clientClosedError(): QuorateError {
  * Returns the name of a gRPC status code. "UNKNOWN" stands for unknown numbers and for 0, which is no error.
  */
 export function errorCodeOf(status: number): QuorateErrorCode {
-  const code = CODES[status];
+  const code = GRPC_CODE_NAMES[status];
   return code === undefined || code === "OK" ? "UNKNOWN" : code;
 }
 
 export function statusOfCode(code: QuorateErrorCode): number {
-  return CODES.indexOf(code);
+  return GRPC_CODE_NAMES.indexOf(code);
 }

@@ -1,10 +1,7 @@
 import { failureNameForText, type FailureName } from "@quorate/protocol";
 
-/**
- * Maps the cluster's failure names to those that the library reports instead. Most share their message with
- * another failure, so a client of etcd could not tell them apart.
- */
-const RENAMED = {
+/** Maps some of the cluster's failure names to the names that the library reports instead. Most of these failures share their message with another failure, so a client of etcd could not tell them apart. */
+const RENAMED_FAILURES = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
   "member-unreachable": "stopped",
@@ -23,18 +20,18 @@ const RENAMED = {
  * client.
  */
 export type Failure =
-  Exclude<FailureName, keyof typeof RENAMED | "deadline-exceeded"> | "invalid-password" | "answers-lost";
+  Exclude<FailureName, keyof typeof RENAMED_FAILURES | "deadline-exceeded"> | "invalid-password" | "answers-lost";
 
 /**
  * Returns the library's name for a server's failure.
  *
- * @param name The server's name for the failure. etcd sends none, and then its exact text decides.
+ * @param name The server's name for the failure. etcd sends no name, so its failures are identified by their exact text.
  */
 export function identifyFailure(name: string | undefined, text: string): Failure | undefined {
   const serverName = name ?? failureNameForText(text);
   if (serverName === "deadline-exceeded") return undefined; // the code DEADLINE_EXCEEDED says that already
-  return serverName !== undefined && Object.hasOwn(RENAMED, serverName)
-    ? RENAMED[serverName as keyof typeof RENAMED]
+  return serverName !== undefined && Object.hasOwn(RENAMED_FAILURES, serverName)
+    ? RENAMED_FAILURES[serverName as keyof typeof RENAMED_FAILURES]
     : (serverName as Failure | undefined);
 }
 

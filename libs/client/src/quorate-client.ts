@@ -154,25 +154,19 @@ export interface ClientDependencies {
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
-  /**
-   * @internal Keeps the client at its broker without a leader. An operator's tools must be able to examine a
-   *   member that has lost quorum.
-   */
+  /** @internal Keeps the client at its broker even if no leader can be reached there. An operator's tools must be able to examine a member that has lost quorum. */
   readonly staysWithoutLeader?: boolean;
-  /** @internal For tools that must renew or revoke any lease, also one that keys with a TTL share. */
+  /** @internal Lets the client renew or revoke any lease, even a lease that keys with `ttlSeconds` share. For the operator's tools. */
   readonly changesSharedLeases?: boolean;
 }
 
-/** Describes a view of a root client: it sees only some keys, and shares everything else. */
+/** Describes a client that is a view of a root client. The view sees only some keys, and shares everything else with the root client. */
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /**
-   * If set, the new client acts for this one, and is closed with it. Its writes may use the margin: the
-   * headroom beyond the space quota.
-   */
+  /** If set, the new client acts on behalf of the given client, and is closed with it. The new client's writes may use the quota margin: the headroom beyond the space quota. */
   readonly marginOf?: QuorateClient;
-  /** The new client still works while the client of `marginOf` is being closed. */
+  /** If true, the new client still works while the client in `quotaMarginOwner` is being closed. */
   readonly outlastsClose?: boolean;
 }
 
@@ -193,10 +187,10 @@ interface SharedParts {
 const DEFAULT_TIMEOUT_MS = 5000;
 const SESSION_TTL_SECONDS = 10;
 const DEFAULT_PENDING_CALLS_MAX = 65_536;
-const READ = { writes: false } as const;
-const WRITE = { writes: true } as const;
-const LEASE_CHANGE = { writes: true, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
-const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as const;
+const READ_CALL_KIND = { writes: false } as const;
+const WRITE_CALL_KIND = { writes: true } as const;
+const LEASE_CHANGE_CALL_KIND = { writes: true, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
+const LEASE_RENEWAL_CALL_KIND = { writes: false, needsLeader: true, isUrgent: true } as const;
 
 /**
  * A client of a cluster, connected through its NATS brokers.
@@ -214,12 +208,12 @@ export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
   readonly membership = new ClusterMembership({
     ask: ({ service, method }, request, options, decode) =>
-      this.#sendAlone(this.#subjects.api(service, method), request, options, WRITE, decode),
+      this.#sendAlone(this.#subjects.api(service, method), request, options, WRITE_CALL_KIND, decode),
   });
   /** Reports the cluster's health, the sources of its load, and which keys use its space. */
   readonly inspection = new ClusterInspection({
     ask: ({ service, method }, request, options, decode) =>
-      this.#sendAlone(this.#subjects.api(service, method), request, options, READ, decode),
+      this.#sendAlone(this.#subjects.api(service, method), request, options, READ_CALL_KIND, decode),
   });
   /** Manages the quotas of prefixes and users. */
   readonly quotas: ClusterQuotas;
@@ -237,19 +231,16 @@ export class QuorateClient implements AsyncDisposable {
   /** The watches, informers and other resources that `close` must dispose of. */
   readonly #openResources: Set<AsyncDisposable>;
   readonly #onClose: () => Promise<void>;
-  /** The client that has the connection: this one, unless this is a namespace of it. */
+  /** The client that owns the connection. This is the client itself, unless this client is a namespace of another. */
   readonly #root: QuorateClient;
-  /**
-   * The client that this one acts for, if this one may write beyond the space quota. See
-   * `Namespace.marginOf`.
-   */
-  readonly #marginOf: QuorateClient | undefined;
+  /** Set if this client may write beyond the space quota: the client on whose behalf it acts. See `Namespace.quotaMarginOwner`. */
+  readonly #quotaMarginOwner: QuorateClient | undefined;
   readonly #outlastsClose: boolean;
-  readonly #keys: KeySpace;
-  readonly #shared: SharedParts;
+  readonly #keySpace: KeySpace;
+  readonly #sharedParts: SharedParts;
   #closed = false;
-  /** Set in the root client if its connection has closed for good. */
-  #failure: QuorateError | undefined;
+  /** The error with which the connection has closed for good. Only the root client sets this field. */
+  #connectionError: QuorateError | undefined;
 
   constructor(
     options: ClientOptions,
@@ -262,10 +253,10 @@ export class QuorateClient implements AsyncDisposable {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#root = namespace?.root ?? this;
-    this.#keys = namespace?.keys ?? KeySpace.whole;
-    this.#marginOf = namespace?.marginOf;
+    this.#keySpace = namespace?.keys ?? KeySpace.whole;
+    this.#quotaMarginOwner = namespace?.marginOf;
     this.#outlastsClose = namespace?.outlastsClose === true;
-    this.#openResources = this.#marginOf === undefined ? new Set() : this.#marginOf.#openResources;
+    this.#openResources = this.#quotaMarginOwner === undefined ? new Set() : this.#quotaMarginOwner.#openResources;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#subjects = new PublicSubjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
@@ -274,26 +265,22 @@ export class QuorateClient implements AsyncDisposable {
     this.#randomId = dependencies.randomId ?? (() => randomBytes(8).readBigUInt64BE());
     this.#inboxPrefix = dependencies.inboxPrefix ?? ANONYMOUS_INBOX;
     this.#onClose = onClose;
-    this.quotas = new ClusterQuotas({ send: this.#sendTo("maintenance"), keys: this.#keys });
+    this.quotas = new ClusterQuotas({ send: this.#createServiceSender("maintenance"), keys: this.#keySpace });
     this.auth = new ClusterAuth({
-      send: this.#sendTo("auth"),
+      send: this.#createServiceSender("auth"),
       secrecy: () => dependencies.secrecy?.(),
-      keys: this.#keys,
+      keys: this.#keySpace,
     });
-    this.#shared = namespace === undefined ? this.#newSharedParts() : namespace.root.#shared;
+    this.#sharedParts = namespace === undefined ? this.#newSharedParts() : namespace.root.#sharedParts;
   }
 
-  /**
-   * Uses a NATS connection that the application has already. The client never closes it, and ends when the
-   * application does: `QuorateClient.connect({ connection, cluster: "dev" })`.
-   */
+  /** Creates a client on a NATS connection that the application has already: `QuorateClient.connect({ connection, cluster: "dev" })`. The client never closes the connection, and ends when the application closes it. */
   static connect(
     options: SharedConnectOptions,
     dependencies?: Omit<ClientDependencies, "transport">,
   ): Promise<QuorateClient>;
   /**
-   * Connects to the broker. It doesn't wait for the cluster, whose availability only shows with the first
-   * call.
+   * Connects to the broker. The call doesn't wait for the cluster, so only the first request shows whether the cluster is available.
    *
    * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster`
    *   is true, and it has only others.
@@ -316,22 +303,21 @@ export class QuorateClient implements AsyncDisposable {
       checkCredentialsSource(options.credentials);
       connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // The broker's errors come from libraries that the services use too, so they have no `toJSON` of their
-      // own.
+      // The broker's errors come from libraries that the services use too, so they lack the client's `toJSON`. Add it here.
       throw error instanceof Error ? withJson(error) : error;
     }
-    const { cluster, ...connected } = connection;
-    const { transport } = connected;
+    const { cluster, ...connectionParts } = connection;
+    const { transport } = connectionParts;
     const clock = dependencies.clock ?? systemClock;
     const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
-    // A client that may not send its password learns that, and what to do, from its first call.
-    const mayCall = options.credentials === undefined || connection.secrecy() === undefined;
-    if (options.checkCluster !== false && mayCall) await requests.warnIfUnresponsive();
+    // If the broker isn't private enough for the client's password, the client's first call reports that problem and its remedy. So no warning is needed here.
+    const maySendRequests = options.credentials === undefined || connection.secrecy() === undefined;
+    if (options.checkCluster !== false && maySendRequests) await requests.warnIfUnresponsive();
     const clientOptions =
       options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
       withDefaultName(clientOptions),
-      { ...dependencies, ...connected, requests },
+      { ...dependencies, ...connectionParts, requests },
       async () => {
         requests.stopChecking();
         await transport[Symbol.asyncDispose]();
@@ -341,9 +327,9 @@ export class QuorateClient implements AsyncDisposable {
     let wasConnected = transport.status === "connected";
     transport.onStatus((status) => {
       if (status !== "closed") return void (wasConnected = status === "connected");
-      const shared = "connection" in options ? options.connection : undefined;
-      void closedConnectionError(shared, wasConnected).then((failure) => {
-        if (!client.#closed) client.#failure = failure;
+      const sharedConnection = "connection" in options ? options.connection : undefined;
+      void closedConnectionError(sharedConnection, wasConnected).then((failure) => {
+        if (!client.#closed) client.#connectionError = failure;
         return client.close();
       });
     });
@@ -351,7 +337,7 @@ export class QuorateClient implements AsyncDisposable {
     return client;
   }
 
-  /** The cluster's name, as given to `connect` or found by it. */
+  /** The cluster's name, as given to `connect` or discovered by `connect`. */
   get cluster(): string {
     return this.#options.cluster;
   }
@@ -375,20 +361,20 @@ export class QuorateClient implements AsyncDisposable {
     if (checkedOptions.ttlSeconds !== undefined) {
       const { ttlSeconds, ...putOptions } = checkedOptions;
       const valueCopy = copyIfBytes(value);
-      return this.inOrder(keyCopy, putOptions, (ordered) =>
-        this.#shared.expiring.write({ ...ordered, ttlSeconds }, (leased) =>
-          this.put(keyCopy, valueCopy, { ...ordered, ...leased }),
+      return this.inOrder(keyCopy, putOptions, (orderedOptions) =>
+        this.#sharedParts.expiring.write({ ...orderedOptions, ttlSeconds }, (leaseOptions) =>
+          this.put(keyCopy, valueCopy, { ...orderedOptions, ...leaseOptions }),
         ),
       );
     }
-    const prefixedRequest = this.#keys.request(request);
+    const prefixedRequest = this.#keySpace.request(request);
     const bytes = etcdserverpb.PutRequest.encode(prefixedRequest).finish();
     return this.#write(
       { kind: "put", bytes },
       () => [prefixedRequest],
       checkedOptions,
       (payload) =>
-        putResult(this.#keys.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
+        putResult(this.#keySpace.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
     );
   }
 
@@ -428,8 +414,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Lets a key expire `ttlSeconds` from now, and keeps its value. It is a write, with a new revision and an
-   * event.
+   * Lets a key expire `ttlSeconds` from now, and keeps its value. This call is a write, so it creates a new revision and a watch event.
    *
    * @throws {QuorateError} NOT_FOUND: the key doesn't exist, or has expired.
    */
@@ -467,9 +452,9 @@ export class QuorateClient implements AsyncDisposable {
   async range(range: Bytes | KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
     options = CALLS.range.check(options);
     const request = rangeRequest(range, options);
-    const encoded = etcdserverpb.RangeRequest.encode(this.#keys.request(request)).finish();
-    const offer = (options as OfferOptions)[OFFER];
-    const bytes = offer === undefined ? encoded : withOfferRequest(encoded, offer);
+    const encoded = etcdserverpb.RangeRequest.encode(this.#keySpace.request(request)).finish();
+    const jobOfferRequest = (options as OfferOptions)[OFFER];
+    const bytes = jobOfferRequest === undefined ? encoded : withOfferRequest(encoded, jobOfferRequest);
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;
     const sortOrder = order === "descending" ? "descend" : "none";
     const { rangeEnd } = request;
@@ -481,11 +466,11 @@ export class QuorateClient implements AsyncDisposable {
       sortTarget: sortBy,
     });
     const decode = (payload: Uint8Array): RangeResult =>
-      rangeResult(this.#keys.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
+      rangeResult(this.#keySpace.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
     this.#assertOpen();
     const needsLeader = options.serializable !== true;
     const waitsFor = isSlowRange ? "itself" : needsLeader ? "read index" : "one member";
-    return this.#shared.sender.sendBatched(
+    return this.#sharedParts.sender.sendBatched(
       { kind: "range", bytes },
       { writes: false, decode, waitsFor, needsLeader },
       options,
@@ -513,7 +498,7 @@ export class QuorateClient implements AsyncDisposable {
       throw invalidArgument("Give either revision or modRevision, which mean the same");
     const { previous, guard, ...callOptions } = deleteOptions;
     const write = operation.delete(key, { previous });
-    const conditions = { key, revision, guard: absoluteGuard(guard, this.#keys), write };
+    const conditions = { key, revision, guard: absoluteGuard(guard, this.#keySpace), write };
     return deleteIf({ ...conditions, verb: "delete" }, callOptions, this);
   }
 
@@ -531,10 +516,10 @@ export class QuorateClient implements AsyncDisposable {
     const { guard, previous, ...callOptions } = CALLS.deleteRange.check(options);
     if (guard !== undefined) {
       const write = operation.deleteRange(range, { previous });
-      const conditions = { key: toKeyRange(range).start, guard: absoluteGuard(guard, this.#keys), write };
+      const conditions = { key: toKeyRange(range).start, guard: absoluteGuard(guard, this.#keySpace), write };
       return deleteIf({ ...conditions, verb: "delete" }, callOptions, this);
     }
-    const prefixedRequest = this.#keys.request(deleteRangeRequest(range, { previous }));
+    const prefixedRequest = this.#keySpace.request(deleteRangeRequest(range, { previous }));
     const bytes = etcdserverpb.DeleteRangeRequest.encode(prefixedRequest).finish();
     return this.#write(
       { kind: "delete-range", bytes },
@@ -542,7 +527,7 @@ export class QuorateClient implements AsyncDisposable {
       callOptions,
       (payload) =>
         deleteResult(
-          this.#keys.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
+          this.#keySpace.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
         ),
     );
   }
@@ -561,18 +546,15 @@ export class QuorateClient implements AsyncDisposable {
     for await (const { keyValues } of this.pages(range, options)) yield* keyValues;
   }
 
-  /**
-   * Like `list`, but page by page. The `revision` of each page is that of the whole list. Watch from the next
-   * one to miss nothing.
-   */
+  /** Like `list`, but yields whole pages. All pages have the same `revision`. To miss no change, watch from the following revision. */
   async *pages(
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
   ): AsyncGenerator<RangeResult, undefined> {
     const checkedOptions = CALLS.list.check(options);
-    const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
-    for await (const page of rangePages(range, checkedOptions, call)) {
-      if (page.count === 0 && typeof range === "string") await rejectIfPrefix(range, checkedOptions, call);
+    const readRange: RangeCall = (keyRange, rangeOptions) => this.range(keyRange, rangeOptions);
+    for await (const page of rangePages(range, checkedOptions, readRange)) {
+      if (page.count === 0 && typeof range === "string") await rejectIfPrefix(range, checkedOptions, readRange);
       yield page;
     }
   }
@@ -582,8 +564,8 @@ export class QuorateClient implements AsyncDisposable {
    * "v")).else(operation.get("k")).commit()`.
    */
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
-  txn(extra?: unknown): TransactionBuilder<CallOptions, TransactionResult> {
-    checkTxnOptions(extra);
+  txn(unexpectedOptions?: unknown): TransactionBuilder<CallOptions, TransactionResult> {
+    checkTxnOptions(unexpectedOptions);
     return new TransactionBuilder((plan, options = {}) => this.#commit(plan, options));
   }
 
@@ -603,7 +585,7 @@ export class QuorateClient implements AsyncDisposable {
       physical: options.physical ?? false,
     }).finish();
     this.#assertOpen();
-    return this.#shared.sender.sendBatched(
+    return this.#sharedParts.sender.sendBatched(
       { kind: "compact", bytes: request },
       { writes: true, decode: () => undefined, waitsFor: "itself", needsLeader: true },
       options,
@@ -623,7 +605,7 @@ export class QuorateClient implements AsyncDisposable {
     const watch = new Watch(ranges, options, this.#watchDependencies());
     if (watch.isEnded) return watch;
     this.#trackResource(watch);
-    if (watch.starting !== undefined) this.#shared.startingWatches.add(watch.starting);
+    if (watch.starting !== undefined) this.#sharedParts.startingWatches.add(watch.starting);
     return watch;
   }
 
@@ -639,7 +621,7 @@ export class QuorateClient implements AsyncDisposable {
   informer<T>(range: Bytes | KeyRange, options: InformerOptions<T>): Informer<T> {
     const informer = new Informer<T>(range, options, {
       ...this.#watchDependencies(),
-      range: (part, rangeOptions) => this.range(part, rangeOptions),
+      range: (keyRange, rangeOptions) => this.range(keyRange, rangeOptions),
     });
     if (!informer.isEnded) this.#trackResource(informer);
     return informer;
@@ -648,7 +630,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the status of the member that answers. */
   async status(options: CallOptions = {}): Promise<MemberStatus> {
     const request = etcdserverpb.StatusRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("maintenance", "status"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("maintenance", "status"), request, options, READ_CALL_KIND, (payload) =>
       memberStatus(decodeMessage("StatusResponse", etcdserverpb.StatusResponse, payload)),
     );
   }
@@ -656,7 +638,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the active alarms. */
   async alarms(options: CallOptions = {}): Promise<Alarm[]> {
     const request = etcdserverpb.AlarmRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, READ_CALL_KIND, (payload) =>
       alarmList(decodeMessage("AlarmResponse", etcdserverpb.AlarmResponse, payload)),
     );
   }
@@ -672,7 +654,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#subjects.api("maintenance", "alarm"),
       request,
       options,
-      WRITE,
+      WRITE_CALL_KIND,
       () => undefined,
     );
   }
@@ -683,9 +665,9 @@ export class QuorateClient implements AsyncDisposable {
    */
   async members(options: Pick<ReadOptions, "serializable"> & CallOptions = {}): Promise<Member[]> {
     const { serializable, timeoutMs, signal, onHeader } = CALLS.members.check(options);
-    const call = { timeoutMs, signal, onHeader };
+    const callOptions = { timeoutMs, signal, onHeader };
     const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
-    return this.#sendAlone(this.#subjects.api("cluster", "memberlist"), request, call, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("cluster", "memberlist"), request, callOptions, READ_CALL_KIND, (payload) =>
       memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
     );
   }
@@ -699,13 +681,13 @@ export class QuorateClient implements AsyncDisposable {
    */
   async lease(ttlSeconds: number, options: CallOptions = {}): Promise<Lease> {
     const grantedAt = this.#clock.now();
-    const granted = await this.grantLease(ttlSeconds, options);
+    const grant = await this.grantLease(ttlSeconds, options);
     const calls = {
       keepAliveOnce: (id: bigint, callOptions: CallOptions) =>
-        this.#shared.spans.inBackground(() => this.keepAliveOnce(id, callOptions)),
-      revoke: (id: bigint) => this.#revokeOwn(id),
+        this.#sharedParts.spans.inBackground(() => this.keepAliveOnce(id, callOptions)),
+      revoke: (id: bigint) => this.#revokeOwnLease(id),
     };
-    return new Lease({ ...granted, grantedAt }, { clock: this.#clock, calls });
+    return new Lease({ ...grant, grantedAt }, { clock: this.#clock, calls });
   }
 
   /**
@@ -717,7 +699,7 @@ export class QuorateClient implements AsyncDisposable {
     return new Mutex(name, CALLS.mutex.check(options), {
       client: this,
       clock: this.#clock,
-      keySpace: this.#keys,
+      keySpace: this.#keySpace,
     });
   }
 
@@ -740,21 +722,21 @@ export class QuorateClient implements AsyncDisposable {
    *   with `mails/delayed`.
    */
   queue(name: string, options?: QueueOptions): Queue;
-  queue(name: string, second: Schema | QueueOptions = {}, third?: QueueOptions): Queue {
-    if (third !== undefined && !isSchema(second))
+  queue(name: string, schemaOrOptions: Schema | QueueOptions = {}, optionsAfterSchema?: QueueOptions): Queue {
+    if (optionsAfterSchema !== undefined && !isSchema(schemaOrOptions))
       throw invalidArgument(
         "A typed queue needs a schema: an object with a parse function, or a Standard Schema",
       );
-    const [schema, options] = isSchema(second) ? [second, third ?? {}] : [undefined, second];
+    const [schema, options] = isSchema(schemaOrOptions) ? [schemaOrOptions, optionsAfterSchema ?? {}] : [undefined, schemaOrOptions];
     return new Queue(name, options, {
       ...this.#transactDependencies(),
       schema,
       workerClient: this.#withQuotaMargin(),
       closingClient: this.#withQuotaMargin(true),
       wallClock: createWallClock(this.#dependencies.clock),
-      spans: this.#shared.spans,
+      spans: this.#sharedParts.spans,
       scheduler: this.#scheduler,
-      opened: (opened) => this.#trackResource(opened),
+      opened: (resource) => this.#trackResource(resource),
       ended: this.#watchDependencies().ended,
     });
   }
@@ -782,7 +764,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#subjects.api("lease", "grant"),
       this.#withMarginFlag(request),
       callOptions,
-      LEASE_CHANGE,
+      LEASE_CHANGE_CALL_KIND,
       (payload) => leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
     );
   }
@@ -799,7 +781,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#subjects.api("lease", "revoke"),
       request,
       options,
-      LEASE_CHANGE,
+      LEASE_CHANGE_CALL_KIND,
       () => undefined,
     );
   }
@@ -817,7 +799,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#subjects.api("lease", "keepalive"),
       request,
       options,
-      LEASE_RENEWAL,
+      LEASE_RENEWAL_CALL_KIND,
       (payload) => leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
     );
   }
@@ -837,8 +819,8 @@ export class QuorateClient implements AsyncDisposable {
       ID: wireId(requireId(id)),
       keys,
     }).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "timetolive"), request, callOptions, READ, (payload) =>
-      this.#keys.lease(
+    return this.#sendAlone(this.#subjects.api("lease", "timetolive"), request, callOptions, READ_CALL_KIND, (payload) =>
+      this.#keySpace.lease(
         leaseTimeToLive(decodeMessage("LeaseTimeToLiveResponse", LeaseTimeToLiveResponse, payload)),
       ),
     );
@@ -847,7 +829,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the ids of all leases that one member knows. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const request = etcdserverpb.LeaseLeasesRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "leases"), request, options, READ, (payload) =>
+    return this.#sendAlone(this.#subjects.api("lease", "leases"), request, options, READ_CALL_KIND, (payload) =>
       leaseIds(decodeMessage("LeaseLeasesResponse", etcdserverpb.LeaseLeasesResponse, payload)),
     );
   }
@@ -864,9 +846,9 @@ export class QuorateClient implements AsyncDisposable {
    *   digit.
    */
   namespace(prefix: Bytes): QuorateClient;
-  namespace(prefix: Bytes, extra?: unknown): QuorateClient {
-    checkPrefixOptions(extra);
-    const keys = this.#keys.within(prefix);
+  namespace(prefix: Bytes, unexpectedOptions?: unknown): QuorateClient {
+    checkPrefixOptions(unexpectedOptions);
+    const keys = this.#keySpace.within(prefix);
     return new QuorateClient(this.#options, this.#dependencies, undefined, { root: this.#root, keys });
   }
 
@@ -880,9 +862,9 @@ export class QuorateClient implements AsyncDisposable {
    *   check values.
    */
   bucket<S extends Schema>(prefix: Bytes, schema: S): Bucket<S>;
-  bucket<S extends Schema>(prefix: Bytes, schema: S, extra?: unknown): Bucket<S> {
-    checkPrefixOptions(extra);
-    return new Bucket(prefix, schema, this.namespace(prefix), { root: this.#root, keys: this.#keys });
+  bucket<S extends Schema>(prefix: Bytes, schema: S, unexpectedOptions?: unknown): Bucket<S> {
+    checkPrefixOptions(unexpectedOptions);
+    return new Bucket(prefix, schema, this.namespace(prefix), { root: this.#root, keys: this.#keySpace });
   }
 
   /**
@@ -919,10 +901,7 @@ export class QuorateClient implements AsyncDisposable {
     return new Session(lease, this.#transactDependencies());
   }
 
-  /**
-   * Returns the versions of a key that are still kept, newest first, deletes included. The cost grows with
-   * all changes in the store since the last compaction.
-   */
+  /** Returns the uncompacted versions of a key, newest first, including deletes. The cost grows with the number of changes in the whole store since the last compaction. */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     CALLS.history.check(options);
     const history = await readKeyHistory(key, options, this.#historySource());
@@ -938,18 +917,18 @@ export class QuorateClient implements AsyncDisposable {
    */
   async deletedKeys(range: Bytes | KeyRange, options: DeletedKeysOptions = {}): Promise<DeletedKeys> {
     CALLS.deletedKeys.check(options);
-    const deleted = await readDeletedKeys(toKeyRange(range), options, this.#historySource());
-    if (options.times !== true) return deleted;
-    return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
+    const deletedKeys = await readDeletedKeys(toKeyRange(range), options, this.#historySource());
+    if (options.times !== true) return deletedKeys;
+    return { ...deletedKeys, keys: await withTimes(deletedKeys.keys, this.inspection, options.signal) };
   }
 
   /** @internal For the command line: the events of some past revisions, with their previous values. */
   pastEvents(
     range: KeyRange,
-    span: EventSpan,
+    revisionSpan: EventSpan,
     signal: AbortSignal,
   ): AsyncGenerator<readonly WatchEvent[], void> {
-    return eventBatches(range, span, signal, this.#historySource());
+    return eventBatches(range, revisionSpan, signal, this.#historySource());
   }
 
   #historySource(): HistorySource {
@@ -963,24 +942,21 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /**
-   * Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect`
-   * opened it. Pending calls are rejected. Idempotent.
-   */
+  /** Ends watches and informers, releases the jobs that this client holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     if (this.#root === this) {
-      this.#shared.policy.removeLimits();
-      this.#shared.markers.close();
+      this.#sharedParts.policy.removeLimits();
+      this.#sharedParts.markers.close();
     }
     // End the workers' leases first, so that no handler fails because of the closed client while its job is
     // still held.
     for (const resource of [...this.#openResources])
       if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
-    // A write that was made before may wait for one of the watches, which have ended now.
-    if (this.#root === this) await this.#shared.startingWatches.beforeWrite()?.catch(() => undefined);
+    // A write that was called before `close` may have been waiting for a watch to start. The watches have ended now, so let that write be sent.
+    if (this.#root === this) await this.#sharedParts.startingWatches.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
   }
 
@@ -997,18 +973,17 @@ export class QuorateClient implements AsyncDisposable {
     return {
       client: this,
       root: this.#root,
-      failure: () => this.#root.#failure,
+      failure: () => this.#root.#connectionError,
       mustBeOpen: () => this.#assertOpen(),
-      keys: this.#keys,
-      keySpace: this.#keys,
-      expiring: this.#shared.expiring,
-      markers: this.#shared.markers,
+      keys: this.#keySpace,
+      keySpace: this.#keySpace,
+      expiring: this.#sharedParts.expiring,
+      markers: this.#sharedParts.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
-      keyQueues: this.#shared.keyQueues,
-      contention: this.#shared.contention,
-      // A worker has taken its jobs already, so it bypasses admission control and doesn't wait behind new
-      // work.
-      admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
+      keyQueues: this.#sharedParts.keyQueues,
+      contention: this.#sharedParts.contention,
+      // A queue worker's client bypasses admission control. The worker has taken its jobs already, and shouldn't wait behind new work.
+      admission: this.#quotaMarginOwner === undefined ? this.#sharedParts.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
     };
@@ -1016,7 +991,7 @@ export class QuorateClient implements AsyncDisposable {
 
   get #isClosed(): boolean {
     if (this.#outlastsClose) return false;
-    return (this.#marginOf ?? this).#closed || this.#root.#closed;
+    return (this.#quotaMarginOwner ?? this).#closed || this.#root.#closed;
   }
 
   /** Registers a resource that must be disposed of when this client, or the root client, is closed. */
@@ -1029,45 +1004,42 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#isClosed) throw clientClosedError();
   }
 
-  /**
-   * @internal Keeps later writes of a key behind one that takes several steps. `write` must pass on the
-   *   options that it gets.
-   */
+  /** @internal Runs a write that takes several requests, and makes later writes of the same key wait for it. `write` must pass the options that it gets on to its requests. */
   inOrder<T, Options extends object>(
     key: Bytes,
     options: Options,
     write: (options: Options) => Promise<T>,
   ): Promise<T> {
-    return this.#shared.sender.inOrder(
-      this.#keys.request({ key: toBytes(copyIfBytes(key), "key") }),
+    return this.#sharedParts.sender.inOrder(
+      this.#keySpace.request({ key: toBytes(copyIfBytes(key), "key") }),
       options,
       write,
     );
   }
 
-  /** @internal For a watch stream that the command line opens itself. */
+  /** @internal Returns the client's login, for a watch stream that the command line opens itself. */
   watchLogin(): RequestLogin | undefined {
-    return this.#shared.login;
+    return this.#sharedParts.login;
   }
 
   #watchDependencies(): WatchDependencies {
     return {
       transport: this.#transport,
       requests: this.#dependencies.requests,
-      spans: this.#shared.spans,
-      pace: this.#shared.policy.watchThrottles,
-      unserved: this.#shared.policy.watchUnserved,
-      store: this.#shared.knownStore,
+      spans: this.#sharedParts.spans,
+      pace: this.#sharedParts.policy.watchThrottles,
+      unserved: this.#sharedParts.policy.watchUnserved,
+      store: this.#sharedParts.knownStore,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),
       clock: this.#clock,
       scheduler: this.#scheduler,
       randomId: this.#randomId,
-      login: this.#shared.login,
-      keys: this.#keys,
+      login: this.#sharedParts.login,
+      keys: this.#keySpace,
       mustBeOpen: () => this.#assertOpen(),
-      failure: () => this.#root.#failure,
+      failure: () => this.#root.#connectionError,
       ended: (resource) => {
         this.#openResources.delete(resource);
         this.#root.#openResources.delete(resource);
@@ -1076,7 +1048,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /** Revokes a lease that only this client uses, so the call is safe to repeat. */
-  #revokeOwn(id: bigint): Promise<void> {
+  #revokeOwnLease(id: bigint): Promise<void> {
     return retryWithBackoff(() => this.revokeLease(id), { clock: this.#clock, retryForMs: this.#timeoutMs });
   }
 
@@ -1085,18 +1057,18 @@ export class QuorateClient implements AsyncDisposable {
     value: Bytes,
     { guard, ...options }: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions,
   ): Promise<PutResult> {
-    const dependencies = { client: this, expiring: this.#shared.expiring };
-    const conditions = { ...request, guard: absoluteGuard(guard, this.#keys) };
-    return this.inOrder(request.key, options, (ordered) => putIf(conditions, value, ordered, dependencies));
+    const dependencies = { client: this, expiring: this.#sharedParts.expiring };
+    const conditions = { ...request, guard: absoluteGuard(guard, this.#keySpace) };
+    return this.inOrder(request.key, options, (orderedOptions) => putIf(conditions, value, orderedOptions, dependencies));
   }
 
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
     CALLS.commit.check(options);
     checkPlan(plan);
-    const request = transactionRequest(this.#keys.plan(withAbsoluteGuards(plan)));
+    const request = transactionRequest(this.#keySpace.plan(withAbsoluteGuards(plan)));
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
-      transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
+      transactionResult(this.#keySpace.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
     if (hasWrites(plan))
       return this.#write(
         { kind: "txn", bytes: this.#withMarginFlag(bytes) },
@@ -1107,45 +1079,42 @@ export class QuorateClient implements AsyncDisposable {
     this.#assertOpen();
     const needsLeader = !isSerializable(plan);
     const waitsFor = needsLeader ? "read index" : "one member";
-    return this.#shared.sender.sendBatched(
+    return this.#sharedParts.sender.sendBatched(
       { kind: "txn", bytes },
       { writes: false, decode, waitsFor, needsLeader },
       options,
     );
   }
 
-  /**
-   * Reads the store's current revision with an empty transaction, which needs no permission. A member would
-   * serve that locally, so it contains a nested one, which sends it through the Raft log.
-   */
+  /** Reads the store's current revision with an empty transaction, which needs no permission. A member would serve an empty transaction locally. So the request contains a nested transaction, which sends it through the Raft log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => decodeHeader(payload).revision;
     const call = { writes: false, decode, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
-    return this.#shared.sender.sendBatched({ kind: "txn", bytes }, call, {});
+    return this.#sharedParts.sender.sendBatched({ kind: "txn", bytes }, call, {});
   }
 
   /** Sends a write in a batch with the other calls of this event loop turn. */
   #write<T>(
     request: BatchCall,
-    written: () => readonly WrittenKeys[],
+    writtenKeys: () => readonly WrittenKeys[],
     options: CallOptions,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#assertOpen();
-    return this.#shared.sender.sendBatched(
+    return this.#sharedParts.sender.sendBatched(
       request,
-      { writes: true, decode, waitsFor: "log", needsLeader: true, writtenKeys: written },
+      { writes: true, decode, waitsFor: "log", needsLeader: true, writtenKeys },
       options,
     );
   }
 
-  #sendTo(service: "auth" | "maintenance"): SendAuth {
+  #createServiceSender(service: "auth" | "maintenance"): SendAuth {
     return (method, request, options, isWrite, decode) =>
       this.#sendAlone(this.#subjects.api(service, method), request, options, { writes: isWrite }, decode);
   }
 
-  /** Sends a call in a message of its own. */
+  /** Sends a call in its own message, outside any batch. */
   async #sendAlone<T>(
     subject: string,
     request: Uint8Array,
@@ -1155,7 +1124,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<T> {
     PLAIN_CALL.check(options);
     this.#assertOpen();
-    return this.#shared.sender.sendAlone(subject, request, { ...kind, decode }, options);
+    return this.#sharedParts.sender.sendAlone(subject, request, { ...kind, decode }, options);
   }
 
   /**
@@ -1163,23 +1132,23 @@ export class QuorateClient implements AsyncDisposable {
    * while the store is full.
    */
   #withQuotaMargin(outlastsClose = false): QuorateClient {
-    const namespace = { root: this.#root, keys: this.#keys, marginOf: this, outlastsClose };
+    const namespace = { root: this.#root, keys: this.#keySpace, marginOf: this, outlastsClose };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
   }
 
   #checkLeaseId(id: bigint, verb: "renew" | "revoke"): void {
-    const checked = requireId(id);
-    if (this.#dependencies.changesSharedLeases !== true) rejectSharedLease(checked, verb);
+    const leaseId = requireId(id);
+    if (this.#dependencies.changesSharedLeases !== true) rejectSharedLease(leaseId, verb);
   }
 
   #withMarginFlag(request: Uint8Array): Uint8Array {
-    return this.#marginOf === undefined ? request : withQuotaMarginFlag(request);
+    return this.#quotaMarginOwner === undefined ? request : withQuotaMarginFlag(request);
   }
 
   #newSharedParts(): SharedParts {
     const spans = new ClientSpans(this.#options);
     const login = this.#newLogin(spans);
-    const { choice, staysWithoutLeader = false } = this.#dependencies;
+    const { choice: brokerChoice, staysWithoutLeader = false } = this.#dependencies;
     const { name, pendingCallsMax = DEFAULT_PENDING_CALLS_MAX } = this.#options;
     const options = {
       subjects: this.#subjects,
@@ -1189,16 +1158,16 @@ export class QuorateClient implements AsyncDisposable {
     };
     const policy = new CallPolicy(
       { pendingCallsMax, healthCheck: createHealthCheck(options, login) },
-      staysWithoutLeader ? undefined : choice,
+      staysWithoutLeader ? undefined : brokerChoice,
       this.#clock,
     );
-    const store = new KnownStore(() => this.#readRevision());
+    const knownStore = new KnownStore(() => this.#readRevision());
     return {
       login,
       spans,
       policy,
-      knownStore: store,
-      sender: this.#newSender(options, { login, spans, policy, knownStore: store }),
+      knownStore,
+      sender: this.#newSender(options, { login, spans, policy, knownStore }),
       markers: new Markers(
         () => this.#withQuotaMargin(),
         this.#clock,
@@ -1242,7 +1211,7 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      knownStore: store,
+      knownStore,
     }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
   ): CallSender {
     return new CallSender(options, {
@@ -1252,10 +1221,10 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      onResponse: (response) => (store.last = tryDecode(decodeHeader, response)),
-      // Queues release their jobs while the client is being closed.
-      isClosed: () => this.#closed && ![...this.#openResources].some((open) => open instanceof LooseEnds),
-      beforeWrite: () => this.#shared.startingWatches.beforeWrite(),
+      onResponse: (response) => (knownStore.last = tryDecode(decodeHeader, response)),
+      // While queues are still releasing their jobs, a closing client must be able to send.
+      isClosed: () => this.#closed && ![...this.#openResources].some((resource) => resource instanceof LooseEnds),
+      beforeWrite: () => this.#sharedParts.startingWatches.beforeWrite(),
     });
   }
 }

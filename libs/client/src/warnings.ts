@@ -1,7 +1,4 @@
-/**
- * The most distinct warnings per process. A program that keeps making new mistakes must not fill the memory
- * or its log.
- */
+/** The maximum number of distinct warnings per process. The limit keeps a program that causes ever new warnings from filling its memory or its log. */
 const WARNINGS_MAX = 256;
 const emittedWarnings = new Set<string>();
 

@@ -48,29 +48,23 @@ import {
 } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /**
-   * The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by
-   * a gateway.
-   */
+  /** Identifies the client and its connection. The fan-out's fair queue uses this pair to divide its capacity among clients. Only a gateway sets this option. */
   readonly share?: readonly [string, string];
-  /** The header with the name of an application. */
+  /** The request header that carries the name of the client application. */
   readonly named?: Headers | undefined;
   /** The subject for a request to open a stream. Any fan-out may answer. */
   readonly openSubject: string;
   /** The subject of a fan-out that is closer than the others. It is tried first. */
   readonly nearOpenSubject?: string | undefined;
-  /** Returns the subject of the fan-out that serves the stream. */
+  /** Returns the subject for heartbeats and commands to the given fan-out, which serves this watch stream. */
   readonly controlSubject: (source: SourceId) => string;
-  /** The subject for deliveries. No other stream may use it. It may change after a reconnect. */
+  /** The subject on which the fan-out delivers events. No other watch stream may use this subject. The subject may change after a reconnect. */
   readonly deliverSubject: string;
   /** The flow control window: the bytes of events that may be in flight or not consumed yet. */
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
-  /**
-   * Heartbeats are sent when the clock shows a multiple of this, together with those of other streams.
-   * Default: 1.
-   */
+  /** Heartbeat times are rounded to a multiple of this many milliseconds, so that the heartbeats of many watch streams are sent together. Default: 1. */
   readonly heartbeatGridMs?: number;
   /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
   readonly answerMs: number;
@@ -80,17 +74,11 @@ export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests that open a stream, and fails those that the broker denies. Default: `transport`. */
   readonly requests?: Requests | undefined;
-  /**
-   * Settles when everything that the broker has sent so far has arrived. Omit it if the link to the broker is
-   * fast.
-   */
+  /** Returns a promise that settles when everything that the broker has sent so far has arrived. Omit this function if the link to the broker is fast. */
   readonly drained?: (() => Promise<void>) | undefined;
-  /** Is notified of each failure to open a stream, and of each success. */
+  /** Is notified of each failure to open a watch stream, and of each success, so that it can warn of an outage. */
   readonly outage?: Pick<OutageWarning, "failed" | "succeeded"> | undefined;
-  /**
-   * Filters deliveries. It is called first for each, with the revision of its fan-out. If it returns false,
-   * the delivery is dropped.
-   */
+  /** Filters the deliveries of events. This function is called before each delivery is processed, with the fan-out's current revision. If it returns false, the delivery is dropped. */
   readonly accepts?: (origin: WatchOrigin, revision: Revision) => boolean;
   /** Throttles the requests of all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchThrottles | undefined;
@@ -98,10 +86,7 @@ export interface WatchConnectionDependencies {
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /**
-   * Receives all items exactly once and in order. It must call `consumed(delivery)`, at once or later. Until
-   * then the items count against the flow control window.
-   */
+  /** The callback that receives all watch items exactly once and in order. The callback must call `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
@@ -115,13 +100,13 @@ export interface WatchConnectionDependencies {
    * forever.
    */
   readonly refused?: (error: QuorateError) => void;
-  /** Called when the stream has lost its fan-out or finds none, once until it works again. */
+  /** Called when the watch stream has lost its fan-out or finds none. It is called once per outage. */
   readonly lost?: (() => void) | undefined;
   /** Called after `lost`, if several attempts to find a fan-out have failed. */
   readonly interrupted?: (() => void) | undefined;
 }
 
-type Inbound = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
+type InboundDelivery = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
 /**
@@ -129,17 +114,10 @@ const BACK_OFF = { firstMs: 50, maxMs: 1000 };
  * the quota until its fan-out notices the loss, and these attempts take longer than that.
  */
 const OVER_QUOTA_ATTEMPTS = 15;
-/**
- * A stream that has never worked gives up after being rejected for this long. With thousands of streams, its
- * throttled attempts may take minutes. Their load would delay the heartbeats of working streams, and it would
- * then displace one of those.
- */
-const NEW_STREAM_REFUSED_MS = 10_000;
-/**
- * The number of failed attempts after which `interrupted` is called. They take 2 s if no fan-out runs, and 10
- * s if it hangs.
- */
-const INTERRUPTED_ATTEMPTS = 7;
+/** A watch stream that has never worked gives up after fan-outs have rejected it for this long. A limit on attempts is not enough: with thousands of streams, the throttled attempts may take minutes. Their load would delay the heartbeats of working streams, which would then lose their places to the new streams. */
+const NEW_STREAM_REJECTION_TIMEOUT_MS = 10_000;
+/** The number of failed attempts to open a watch stream after which the `interrupted` callback is called. These attempts take 2 s if no fan-out runs, and 10 s if the fan-out hangs. */
+const ATTEMPTS_UNTIL_INTERRUPTED = 7;
 /** After this many consumed deliveries, an acknowledgement is sent without waiting for the next heartbeat. */
 const DELIVERIES_PER_ACK = 32;
 
@@ -152,40 +130,37 @@ export class WatchConnection {
   #subscription: Inbox;
   readonly #statusSubscription: Subscription;
   #timer: Timer | undefined;
-  #isSendPosted = false;
-  /** For each kind of request, whether one is queued in its throttle. */
+  #isCommandSendScheduled = false;
+  /** For each kind of request, whether a request of that kind is waiting in its throttle. */
   readonly #isThrottled = { open: false, heartbeat: false };
   #isReopening = false;
   #isLoggingIn = false;
   /** The number of token renewals since the stream last worked. */
-  #renewals = 0;
+  #tokenRenewalCount = 0;
   /** True if the stream will be reopened once the consumer has freed space in the window. */
   #waitsForWindow = false;
   /** True if a fan-out may still count these watchers against the quota, as part of an earlier stream. */
   #mayCountAgainstQuota = false;
-  #hasWorked = false;
-  #firstRefusedAt: number | undefined;
+  #hasEverWorked = false;
+  #firstRejectedAt: number | undefined;
   /**
    * True if the current stream has received a message on the subscription. Responses to heartbeats arrive on
    * another subject.
    */
-  #hasDelivery = false;
-  /**
-   * The connection's count of refused subscriptions when this subscription was created, or last received a
-   * message.
-   */
+  #hasReceivedDelivery = false;
+  /** A snapshot of the number of subscriptions that the broker has refused on this connection. The snapshot is taken when the delivery subscription is created, and whenever that subscription receives a message. */
   #refusedSubscriptionsBefore = 0;
   #missedHeartbeats = 0;
   #reopenAttempts = 0;
   /** True if the next request to open the stream goes to any fan-out, because the near one has failed. */
   #skipsNearFanout = false;
-  /** The deliveries that aren't consumed yet, also of earlier streams. */
-  readonly #unconsumed = new Deque<{ readonly delivery: number; readonly bytes: number }>();
+  /** The deliveries that the consumer hasn't finished with yet, including deliveries from before the stream was reopened. */
+  readonly #unconsumedDeliveries = new Deque<{ readonly delivery: number; readonly bytes: number }>();
   #unconsumedBytes = 0;
   /** Bytes consumed since the last message to the fan-out. */
   #consumedBytes = 0;
   #consumedDeliveries = 0;
-  #nextHeaders: Headers | undefined;
+  #nextRequestHeaders: Headers | undefined;
   #closed = false;
 
   constructor(
@@ -194,8 +169,7 @@ export class WatchConnection {
   ) {
     const { transport } = dependencies;
     this.#subscription = this.#subscribe();
-    // The next login may be that of another user, to whom the broker would deny this subscription. So it
-    // lasts for one connection.
+    // After a reconnect the client may be logged in as another user, to whom the broker would deny this subscription. So the subscription is renewed for each connection.
     const inboxMayChange = transport.inboxPrefix !== undefined;
     if (inboxMayChange && transport.status !== "connected") this.#subscription.unsubscribe();
     this.#statusSubscription = transport.onStatus((status) => {
@@ -216,12 +190,12 @@ export class WatchConnection {
     return this.#subscriber.revision;
   }
 
-  /** True while it looks for a fan-out. */
+  /** True while the watch stream is searching for a fan-out. */
   get isUnserved(): boolean {
     return this.#reopenAttempts > 0 && !this.#waitsForWindow;
   }
 
-  /** True if the fan-out hasn't confirmed all commands. */
+  /** True if some commands (create, cancel, progress) haven't been confirmed by the fan-out yet. */
   get hasUnsentCommands(): boolean {
     return this.#subscriber.hasUnsentCommands;
   }
@@ -240,7 +214,7 @@ export class WatchConnection {
     this.#open();
   }
 
-  /** Opens the stream. The first `create` does it too. */
+  /** Opens the watch stream, unless it is open already. The first call of `create` also opens the stream. */
   open(): void {
     if (this.#subscriber.stream === undefined) this.#open();
   }
@@ -249,14 +223,14 @@ export class WatchConnection {
    * Creates a watcher.
    *
    * @param spec Must not change afterwards.
-   * @param next The first revision to receive. 0 means only new events.
+   * @param startRevision The first revision to receive. 0 means only new events.
    * @param headers Headers of the request, such as a trace context.
-   * @param seen The newest state that the client has seen elsewhere.
+   * @param seenRevision The newest state that the client has seen elsewhere.
    */
-  create(spec: WatcherSpec, next: Revision, headers?: Headers, seen?: SeenRevision): WatcherNumber {
-    if (headers !== undefined) this.#nextHeaders = headers;
-    const watcher = this.#subscriber.create(spec, next, seen);
-    if (spec.mergeWithNext === true) return watcher; // it must leave in one message with the next watcher
+  create(spec: WatcherSpec, startRevision: Revision, headers?: Headers, seenRevision?: SeenRevision): WatcherNumber {
+    if (headers !== undefined) this.#nextRequestHeaders = headers;
+    const watcher = this.#subscriber.create(spec, startRevision, seenRevision);
+    if (spec.mergeWithNext === true) return watcher; // this watcher must be sent in the same message as the next watcher
     if (this.#subscriber.stream === undefined) this.#open();
     else this.#sendCommandsSoon();
     return watcher;
@@ -268,7 +242,7 @@ export class WatchConnection {
     this.#sendCommandsSoon();
   }
 
-  /** Requests a progress item for these watchers, or for all if the list is empty. It may never come. */
+  /** Requests a progress notification for these watchers, or for all watchers if the list is empty. The notification may never come. */
   progress(watchers: readonly WatcherNumber[]): void {
     this.#subscriber.progress(watchers);
     this.#sendCommandsSoon();
@@ -276,7 +250,7 @@ export class WatchConnection {
 
   /** Called when the consumer is done with all items up to this delivery. */
   consumed(delivery: number): void {
-    this.#release(delivery);
+    this.#freeWindowSpace(delivery);
     const hasProgressed = this.#subscriber.consumed(delivery);
     if (this.#closed) return;
     if (this.#isReopening) {
@@ -284,7 +258,7 @@ export class WatchConnection {
       return;
     }
     const hasFreedQuarterWindow = this.#consumedBytes * 4 >= this.options.windowBytes;
-    // The next heartbeat acknowledges it.
+    // Too little was consumed for an acknowledgement of its own, so the next heartbeat will carry it.
     if (!hasProgressed || (!hasFreedQuarterWindow && this.#consumedDeliveries < DELIVERIES_PER_ACK)) return;
     const { source } = this.#subscriber;
     if (source === undefined) return;
@@ -309,7 +283,7 @@ export class WatchConnection {
     const subject = this.options.deliverSubject;
     this.#refusedSubscriptionsBefore = this.#refusedSubscriptions;
     const subscription = this.dependencies.transport.subscribe(subject, (message) => {
-      this.#hasDelivery = true;
+      this.#hasReceivedDelivery = true;
       this.#refusedSubscriptionsBefore = this.#refusedSubscriptions;
       this.#receive(message);
     });
@@ -326,7 +300,7 @@ export class WatchConnection {
    * delivery.
    */
   #recoverFromGap(): void {
-    if (this.#hasDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
+    if (this.#hasReceivedDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
       return this.#reopen();
     this.#fail(
       callError(
@@ -341,20 +315,17 @@ export class WatchConnection {
     return this.#unconsumedBytes < this.options.windowBytes;
   }
 
-  #release(delivery: number): void {
-    for (let next = this.#unconsumed.peek(); next !== undefined; next = this.#unconsumed.peek()) {
-      if (next.delivery > delivery) return;
-      this.#unconsumed.shift();
-      this.#unconsumedBytes -= next.bytes;
-      this.#consumedBytes += next.bytes;
+  #freeWindowSpace(delivery: number): void {
+    for (let oldest = this.#unconsumedDeliveries.peek(); oldest !== undefined; oldest = this.#unconsumedDeliveries.peek()) {
+      if (oldest.delivery > delivery) return;
+      this.#unconsumedDeliveries.shift();
+      this.#unconsumedBytes -= oldest.bytes;
+      this.#consumedBytes += oldest.bytes;
       this.#consumedDeliveries += 1;
     }
   }
 
-  /**
-   * Calls `send` when the throttle allows it. At most one request of each kind is queued, and it is built
-   * only when it is sent.
-   */
+  /** Calls `send` when the throttle allows it. At most one request of each kind is queued. The request is built only when it is sent. */
   #throttle(kind: keyof WatchThrottles, send: () => void): void {
     const throttle = this.dependencies.pace?.[kind];
     if (throttle === undefined) return send();
@@ -380,23 +351,23 @@ export class WatchConnection {
     if (this.#waitsForWindow) return;
     this.#isReopening = false;
     const { transport, requests = transport, newStreamId, pace, outage } = this.dependencies;
-    const { deliverSubject: deliver, windowBytes, share, named } = this.options;
+    const { deliverSubject, windowBytes, share, named } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
-    const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true, share });
+    const openRequest = encodeWatchOpen({ stream, deliver: deliverSubject, windowBytes, commands, parts: true, share });
     this.#missedHeartbeats = 0;
-    this.#hasDelivery = false;
+    this.#hasReceivedDelivery = false;
     this.#timer?.cancel();
     const session = this.#session;
-    this.#nextHeaders = { ...this.#nextHeaders, ...named, ...TAKES_PARTS };
+    this.#nextRequestHeaders = { ...this.#nextRequestHeaders, ...named, ...TAKES_PARTS };
     const releaseSlot = pace?.open.take();
-    requests.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
+    requests.request(this.#takeOpenSubject(), openRequest, this.#requestOptions(session), (result) => {
       releaseSlot?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
-      const why = this.dependencies.requests?.whyWatchesFail;
-      if (why !== undefined)
+      const watchFailureReason = this.dependencies.requests?.whyWatchesFail;
+      if (watchFailureReason !== undefined)
         return this.#fail(
-          callError("FAILED_PRECONDITION", { message: `Cannot watch, because ${why}` }, "definite"),
+          callError("FAILED_PRECONDITION", { message: `Cannot watch, because ${watchFailureReason}` }, "definite"),
         );
       if (this.#handleRejection(result, session)) return;
       this.#mayCountAgainstQuota ||= result.kind === "no-answer";
@@ -406,22 +377,21 @@ export class WatchConnection {
           outage?.failed(describeOpenFailure(result));
           return this.#reopen();
         }
-        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs
-        // heartbeats, or it would close the stream after a while.
+        // The response was lost, but a delivery has shown which fan-out serves the stream. That fan-out needs heartbeats, or it would close the stream after a while.
         return this.#sendHeartbeat();
       }
       if (commands.length > 0) this.#scheduleHeartbeat();
-      else this.#sendHeartbeat(); // without watchers, no delivery comes by itself
+      else this.#sendHeartbeat(); // a stream without watchers gets no deliveries, so only a heartbeat shows that it works
       if (this.#subscriber.hasUnsentCommands) this.#sendCommandsSoon();
     });
   }
 
-  /** Alternates between the near fan-out and any one, until a stream works. */
+  /** Returns the subject for the next request to open the stream. Until a stream works, the requests alternate between the nearest fan-out and any fan-out. */
   #takeOpenSubject(): string {
     const { openSubject, nearOpenSubject } = this.options;
-    const asksNear = nearOpenSubject !== undefined && !this.#skipsNearFanout;
-    this.#skipsNearFanout = asksNear;
-    return asksNear ? nearOpenSubject : openSubject;
+    const usesNearFanout = nearOpenSubject !== undefined && !this.#skipsNearFanout;
+    this.#skipsNearFanout = usesNearFanout;
+    return usesNearFanout ? nearOpenSubject : openSubject;
   }
 
   get #session(): LoginSession {
@@ -438,36 +408,33 @@ export class WatchConnection {
     if (refused === undefined || failure.kind === "ok") return false;
     // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream
     // that intercepts its requests.
-    if (this.#hasWorked && findInterceptingStream(result) !== undefined) return false;
+    if (this.#hasEverWorked && findInterceptingStream(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
     const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isPermanent) return false;
-    if (login !== undefined && this.#renewals < (login.renewalsMax ?? 1) && needsLogin(error)) {
-      this.#renewals += 1;
+    if (login !== undefined && this.#tokenRenewalCount < (login.renewalsMax ?? 1) && needsLogin(error)) {
+      this.#tokenRenewalCount += 1;
       this.#closeStream();
       this.#logIn(login, session);
     } else this.#fail(error);
     return true;
   }
 
-  /**
-   * Returns whether to give up after a rejection. It is normally retried, because another fan-out may have
-   * memory for the watchers. Only the user's quota is the same everywhere.
-   */
+  /** Returns whether to give up after a fan-out has rejected the stream. A rejection is normally retried, because another fan-out may have memory for the watchers. A rejection for the user's quota is different: every fan-out enforces the same quota. */
   #isLastAttempt(refusal: QuorateError): boolean {
     const now = this.dependencies.clock.now();
-    this.#firstRefusedAt ??= now;
-    if (!this.#hasWorked && now - this.#firstRefusedAt >= NEW_STREAM_REFUSED_MS) return true;
+    this.#firstRejectedAt ??= now;
+    if (!this.#hasEverWorked && now - this.#firstRejectedAt >= NEW_STREAM_REJECTION_TIMEOUT_MS) return true;
     return (
       (refusal instanceof QuotaError && !this.#mayCountAgainstQuota) ||
       this.#reopenAttempts >= OVER_QUOTA_ATTEMPTS
     );
   }
 
-  /** Opens the stream after a login. */
-  #logIn(login: RequestLogin, outdated: LoginSession): void {
+  /** Logs in, and then opens the stream. */
+  #logIn(login: RequestLogin, outdatedSession: LoginSession): void {
     this.#isLoggingIn = true;
-    this.#isReopening = true; // nothing may be sent on the last stream
+    this.#isReopening = true; // nothing more may be sent on the previous stream
     this.#timer?.cancel();
     const afterLogin = (error?: QuorateError): void => {
       this.#isLoggingIn = false;
@@ -478,7 +445,7 @@ export class WatchConnection {
         this.#reopen();
       } else if (!this.#closed) this.#fail(error);
     };
-    login.renew(outdated).then(() => afterLogin(), afterLogin);
+    login.renew(outdatedSession).then(() => afterLogin(), afterLogin);
   }
 
   #fail(error: QuorateError): void {
@@ -494,7 +461,7 @@ export class WatchConnection {
     const delay = this.#reopenAttempts === 0 ? 0 : backOffMs(BACK_OFF, this.#reopenAttempts);
     this.#reopenAttempts += 1;
     if (this.#reopenAttempts === 1) this.dependencies.lost?.();
-    if (this.#reopenAttempts === INTERRUPTED_ATTEMPTS) this.dependencies.interrupted?.();
+    if (this.#reopenAttempts === ATTEMPTS_UNTIL_INTERRUPTED) this.dependencies.interrupted?.();
     this.#timer?.cancel();
     this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
   }
@@ -510,12 +477,12 @@ export class WatchConnection {
     );
   }
 
-  /** Sends commands at the end of this turn, so that many share a message. */
+  /** Sends the pending commands at the end of this event loop turn, so that many commands share one message. */
   #sendCommandsSoon(): void {
-    if (this.#isSendPosted || this.#closed) return;
-    this.#isSendPosted = true;
+    if (this.#isCommandSendScheduled || this.#closed) return;
+    this.#isCommandSendScheduled = true;
     this.dependencies.scheduler.post(() => {
-      this.#isSendPosted = false;
+      this.#isCommandSendScheduled = false;
       if (this.#subscriber.source !== undefined && this.#subscriber.hasUnsentCommands) this.#sendHeartbeat();
     });
   }
@@ -548,7 +515,7 @@ export class WatchConnection {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#handleRejection(result, session)) return;
       if (result.kind === "answer") return this.#receive(result);
-      // disconnected: it continues with the next heartbeat or connection.
+      // The client is disconnected from the broker. The stream continues with the next heartbeat or after the reconnect.
       if (result.kind === "not-sent") return;
       this.#missedHeartbeats += 1;
       if (result.kind === "no-responders") this.#reopen();
@@ -563,31 +530,31 @@ export class WatchConnection {
   #reopenIfUnresponsive(): void {
     const { drained } = this.dependencies;
     if (drained === undefined) return this.#reopen();
-    const decide = (): void => {
+    const reopenIfStillUnresponsive = (): void => {
       if (!this.#closed && this.#missedHeartbeats >= 2) this.#reopen();
     };
-    drained().then(decide, decide);
+    drained().then(reopenIfStillUnresponsive, reopenIfStillUnresponsive);
   }
 
   #requestOptions({ token }: LoginSession): RequestOptions {
     const timeoutMs = this.options.answerMs;
-    const headers = this.#nextHeaders;
-    this.#nextHeaders = undefined;
+    const headers = this.#nextRequestHeaders;
+    this.#nextRequestHeaders = undefined;
     if (token !== undefined) return { timeoutMs, headers: { ...headers, Authorization: token } };
     return { timeoutMs, headers };
   }
 
-  #buildControlMessage(close: boolean): Parcel {
+  #buildControlMessage(closesStream: boolean): Parcel {
     this.#consumedBytes = 0;
     this.#consumedDeliveries = 0;
     const stream = this.#subscriber.stream!;
-    return WATCH_CONTROLS.pack({ stream, ...this.#subscriber.control(), close });
+    return WATCH_CONTROLS.pack({ stream, ...this.#subscriber.control(), close: closesStream });
   }
 
-  #receive(inbound: Inbound): void {
+  #receive(inbound: InboundDelivery): void {
     if (this.#closed || this.#isReopening) return;
     const message = WATCH_DELIVERIES.unpack(inbound) ?? decodeDelivery(inbound);
-    if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
+    if (message === undefined) return; // an undecodable message counts as lost, and the next delivery reveals the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
       return;
@@ -600,23 +567,23 @@ export class WatchConnection {
     if (received.kind === "broken") return this.#recoverFromGap();
     this.#missedHeartbeats = 0;
     this.#reopenAttempts = 0;
-    this.#hasWorked = true;
+    this.#hasEverWorked = true;
     this.dependencies.outage?.succeeded();
     this.#mayCountAgainstQuota ||= !this.#subscriber.hasUnsentCommands;
     this.#skipsNearFanout = false;
-    this.#renewals = 0;
+    this.#tokenRenewalCount = 0;
     this.dependencies.login?.noteAccepted?.();
     const { items, delivery } = received;
     if (message.delivery.items.length > 0) {
       const bytes = message.delivery.items.reduce((sum, item) => sum + itemSize(item), 0);
-      this.#unconsumed.push({ delivery, bytes });
+      this.#unconsumedDeliveries.push({ delivery, bytes });
       this.#unconsumedBytes += bytes;
     }
     this.dependencies.consumer(items, delivery, message.origin, message.traces);
   }
 }
 
-function decodeDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage | undefined {
+function decodeDelivery({ payload, isLasting }: InboundDelivery): WatchDeliveryMessage | undefined {
   // The consumer gets views into these bytes, so they must stay valid and must not be a `Buffer`.
   const { buffer, byteOffset, length } = payload;
   const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
@@ -625,11 +592,11 @@ function decodeDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage |
 
 function describeOpenFailure(result: RequestResult): string {
   if (result.kind === "no-responders") return "no watch-fanout of this cluster answers on the broker";
-  const opened = toAttemptResult(result);
-  return opened.kind === "failed" ? opened.message : "the answer of the watch-fanout can't be read";
+  const attempt = toAttemptResult(result);
+  return attempt.kind === "failed" ? attempt.message : "the answer of the watch-fanout can't be read";
 }
 
 function parseSourceId(result: RequestResult): SourceId | undefined {
-  const opened = toAttemptResult(result);
-  return opened.kind === "ok" ? tryDecode(decodeWatchOpened, opened.payload) : undefined;
+  const attempt = toAttemptResult(result);
+  return attempt.kind === "ok" ? tryDecode(decodeWatchOpened, attempt.payload) : undefined;
 }

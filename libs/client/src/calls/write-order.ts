@@ -10,16 +10,13 @@
  */
 import { everyKey, rangeIncludes, type KeyRange } from "../values/key-range";
 
-/** A key or a range, as the cluster knows it. Its bytes must not change while the write is pending. */
+/** The key or key range that a write changes, in the form that is sent to the cluster. The bytes must not change while the write is pending. */
 export interface WrittenKeys {
   readonly key?: Uint8Array | null;
   readonly rangeEnd?: Uint8Array | null;
 }
 
-/**
- * The internal option that passes an `OrderedWrite` on to the steps of its write. It is a symbol, so that
- * applications can't set it.
- */
+/** The key of an internal call option that passes a write's `OrderedWrite` on to the functions that carry out the write. The key is a symbol, so that applications can't set this option. */
 export const ORDERED_WRITE = Symbol("writePlace");
 
 export interface OrderOptions {
@@ -28,41 +25,31 @@ export interface OrderOptions {
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
 const NO_KEYS: readonly WrittenKeys[] = [];
-/**
- * The most pending range deletes that are tracked, because each write is compared with all of them. Beyond
- * that, the next one counts as a write of every key and replaces them.
- */
+/** The maximum number of pending range deletes that are tracked. The number is limited because each write is compared with all of them. At the limit, the next range delete is treated as a write of every key, and replaces the tracked deletes. */
 const RANGE_WRITES_MAX = 64;
-/**
- * How many finished writes may stay in the list before it is pruned, in addition to as many as are pending.
- */
+/** The list of writes is pruned when it holds this many more finished writes than pending writes. */
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
 export class OrderedWrite {
-  /**
-   * False if the write may be sent again after an ordinary response. Later writes must then wait until it has
-   * finished.
-   */
+  /** Whether later writes of the same keys may be sent in the same message as this write. False if this write may have to be sent again after an ordinary response: later writes must then wait until it has finished. */
   mayShareMessage = true;
   /**
    * True if a later write of the same keys has or may have taken effect. This write must then not be sent
    * again.
    */
   isSuperseded = false;
-  /** The message in which it was last sent. */
+  /** The message in which this write was last sent. */
   #message: object | undefined;
   /** The unfinished writes that directly precede this one. */
-  #predecessors: Set<OrderedWrite> | undefined;
-  #successors: OrderedWrite[] | undefined;
+  #earlierWrites: Set<OrderedWrite> | undefined;
+  #laterWrites: OrderedWrite[] | undefined;
   /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
-  /**
-   * The number of predecessors that are not queued for the same batch. The write can't be sent until it is 0.
-   */
+  /** The number of earlier writes of the same keys that are not queued for the same batch. This write can't be sent until the number is 0. */
   #blockerCount = 0;
   #hasEnded = false;
-  #send: (() => void) | undefined;
+  #pendingSend: (() => void) | undefined;
 
   /**
    * @param onDone Called when this write and all earlier writes of its keys have finished. From then on
@@ -74,26 +61,26 @@ export class OrderedWrite {
   ) {}
 
   get hasEarlier(): boolean {
-    return this.#predecessors !== undefined && this.#predecessors.size > 0;
+    return this.#earlierWrites !== undefined && this.#earlierWrites.size > 0;
   }
 
-  addPredecessor(earlier: OrderedWrite): void {
-    if (earlier === this || this.#predecessors?.has(earlier) === true) return;
-    (this.#predecessors ??= new Set()).add(earlier);
-    (earlier.#successors ??= []).push(this);
-    if (!earlier.#isQueued) this.#blockerCount += 1;
+  addPredecessor(earlierWrite: OrderedWrite): void {
+    if (earlierWrite === this || this.#earlierWrites?.has(earlierWrite) === true) return;
+    (this.#earlierWrites ??= new Set()).add(earlierWrite);
+    (earlierWrite.#laterWrites ??= []).push(this);
+    if (!earlierWrite.#isQueued) this.#blockerCount += 1;
   }
 
   /** Calls `send` once each earlier write has finished or is queued for the current batch. */
   whenSendable(send: () => void): void {
     if (this.#blockerCount === 0) send();
-    else this.#send = send;
+    else this.#pendingSend = send;
   }
 
   /** Called when the write is queued for the current batch. */
   markQueued(): void {
     this.#setQueued(this.mayShareMessage && this.#blockerCount === 0);
-    if (this.#isQueued) this.#wakeSuccessors();
+    if (this.#isQueued) this.#wakeLaterWrites();
   }
 
   /** Called when the batcher takes the write from its queue to build messages. */
@@ -102,73 +89,67 @@ export class OrderedWrite {
   }
 
   /**
-   * Adds the write to a message. Returns false if an earlier write is neither finished nor in this message.
+   * Adds the write to a message, unless an earlier write of its keys is neither finished nor in this message.
    *
-   * @returns False if an earlier write is neither done nor in this message.
+   * @returns Whether the write was added.
    */
   joinMessage(message: object): boolean {
-    if (this.#predecessors?.values().some((earlier) => earlier.#message !== message) === true) return false;
+    if (this.#earlierWrites?.values().some((earlier) => earlier.#message !== message) === true) return false;
     this.#message = message;
     return true;
   }
 
-  /**
-   * Marks the predecessors as superseded. Called if this write, or a later one in its message, has or may
-   * have taken effect.
-   */
+  /** Marks the earlier writes of the same keys as superseded. Called if this write, or a later write in the same message, has or may have taken effect. */
   supersedePredecessors(): void {
-    for (const earlier of this.#predecessors ?? []) earlier.isSuperseded = true;
+    for (const earlier of this.#earlierWrites ?? []) earlier.isSuperseded = true;
   }
 
   /** Called when the write has succeeded or failed. */
   end(): void {
     this.#hasEnded = true;
     this.#setQueued(false);
-    this.#send = undefined;
-    this.#advance();
+    this.#pendingSend = undefined;
+    this.#finishOrSendIfReady();
   }
 
   #setQueued(isQueued: boolean): void {
     if (isQueued === this.#isQueued) return;
     this.#isQueued = isQueued;
-    if (this.#successors !== undefined)
-      for (const later of this.#successors) later.#blockerCount += isQueued ? -1 : 1;
+    if (this.#laterWrites !== undefined)
+      for (const later of this.#laterWrites) later.#blockerCount += isQueued ? -1 : 1;
   }
 
-  #advance(): void {
+  #finishOrSendIfReady(): void {
     if (this.#hasEnded && !this.hasEarlier) {
       this.onDone(this);
       this.keys = NO_KEYS;
       this.#message = undefined;
-      if (this.#successors === undefined) return;
-      for (const later of this.#successors) {
-        later.#predecessors!.delete(this);
+      if (this.#laterWrites === undefined) return;
+      for (const later of this.#laterWrites) {
+        later.#earlierWrites!.delete(this);
         later.#blockerCount -= 1;
       }
-      this.#wakeSuccessors();
-      this.#successors = undefined;
-    } else if (this.#send !== undefined && this.#blockerCount === 0) {
-      const send = this.#send;
-      this.#send = undefined;
+      this.#wakeLaterWrites();
+      this.#laterWrites = undefined;
+    } else if (this.#pendingSend !== undefined && this.#blockerCount === 0) {
+      const send = this.#pendingSend;
+      this.#pendingSend = undefined;
       send();
     }
   }
 
-  /**
-   * The work list of writes to advance. Each may wake the next, and thousands of nested calls would overflow
-   * the stack.
-   */
+  /** The writes that wait to be woken. Waking one write may wake the next, so a queue is used: thousands of nested calls would overflow the stack. */
   static #wakeQueue: OrderedWrite[] | undefined;
 
-  #wakeSuccessors(): void {
-    if (this.#successors === undefined) return;
+  #wakeLaterWrites(): void {
+    if (this.#laterWrites === undefined) return;
     if (OrderedWrite.#wakeQueue !== undefined) {
-      for (const later of this.#successors) OrderedWrite.#wakeQueue.push(later);
+      for (const later of this.#laterWrites) OrderedWrite.#wakeQueue.push(later);
       return;
     }
-    OrderedWrite.#wakeQueue = [...this.#successors];
+    OrderedWrite.#wakeQueue = [...this.#laterWrites];
     try {
-      for (const write of OrderedWrite.#wakeQueue) write.#advance();
+      for (const write of OrderedWrite.#wakeQueue) write.#finishOrSendIfReady();
     } finally {
       OrderedWrite.#wakeQueue = undefined;
     }
@@ -183,7 +164,7 @@ export class WriteOrder {
    */
   readonly #lastWriteByKeyHash = new Map<number, OrderedWrite>();
   readonly #rangeWrites = new Set<OrderedWrite>();
-  /** All writes that later ones may wait for. Finished ones are pruned from time to time. */
+  /** All writes that later writes may have to wait for. Finished writes are pruned from time to time. */
   #writes: OrderedWrite[] = [];
   #pruneThreshold = FINISHED_WRITES_MAX;
 
@@ -198,34 +179,34 @@ export class WriteOrder {
    */
   enter(writtenKeys: readonly WrittenKeys[], blocksLaterWrites = true): OrderedWrite {
     const hasRange = writtenKeys.some(isRange);
-    const replacesAll = blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
-    const write = new OrderedWrite(replacesAll ? EVERY_KEY : writtenKeys, this.#forget);
+    const replacesAllTrackedWrites = blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
+    const write = new OrderedWrite(replacesAllTrackedWrites ? EVERY_KEY : writtenKeys, this.#untrack);
     if (hasRange || this.#rangeWrites.size > 0)
       for (const earlier of hasRange ? this.#writes : this.#rangeWrites)
         if (keysOverlap(earlier.keys, write.keys)) write.addPredecessor(earlier);
-    if (replacesAll) {
+    if (replacesAllTrackedWrites) {
       this.#writes = [];
       this.#rangeWrites.clear();
     }
     for (const keys of write.keys) {
       if (isRange(keys)) continue;
       const hash = hashOf(keys.key!);
-      const last = this.#lastWriteByKeyHash.get(hash);
-      if (last !== undefined) write.addPredecessor(last);
+      const lastWrite = this.#lastWriteByKeyHash.get(hash);
+      if (lastWrite !== undefined) write.addPredecessor(lastWrite);
       if (blocksLaterWrites) this.#lastWriteByKeyHash.set(hash, write);
     }
-    if (blocksLaterWrites) this.#add(write, hasRange);
+    if (blocksLaterWrites) this.#track(write, hasRange);
     return write;
   }
 
-  #add(write: OrderedWrite, hasRange: boolean): void {
+  #track(write: OrderedWrite, hasRange: boolean): void {
     if (hasRange) this.#rangeWrites.add(write);
     if (this.#writes.push(write) <= this.#pruneThreshold) return;
     this.#writes = this.#writes.filter(({ keys: written }) => written.length > 0);
     this.#pruneThreshold = 2 * this.#writes.length + FINISHED_WRITES_MAX;
   }
 
-  readonly #forget = (write: OrderedWrite): void => {
+  readonly #untrack = (write: OrderedWrite): void => {
     for (const keys of write.keys) {
       if (isRange(keys)) this.#rangeWrites.delete(write);
       else {
@@ -240,10 +221,10 @@ function isRange({ rangeEnd }: WrittenKeys): boolean {
   return rangeEnd != null;
 }
 
-function keysOverlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
+function keysOverlap(firstKeys: readonly WrittenKeys[], secondKeys: readonly WrittenKeys[]): boolean {
   const rangeOf = ({ key, rangeEnd }: WrittenKeys): KeyRange => ({ start: key!, end: rangeEnd ?? undefined });
-  return some.some((keys) =>
-    others.some(
+  return firstKeys.some((keys) =>
+    secondKeys.some(
       (other) => rangeIncludes(rangeOf(keys), other.key!) || rangeIncludes(rangeOf(other), keys.key!),
     ),
   );

@@ -7,14 +7,11 @@ export interface SequenceHeader {
   readonly text: string;
 }
 
-/**
- * Numbers a client's writes, so that one with an unknown outcome can't take effect after a later one.
- * `WriteSequence` explains the protocol.
- */
+/** Assigns sequence numbers to a client's writes, so that a write with an unknown outcome can't take effect after a later write. `WriteSequence` explains the protocol. */
 export class WriteSequencer {
   readonly #clientId = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;
-  #highestAbandoned = 0;
+  #highestAbandonedSequence = 0;
   #epoch = NO_EPOCH;
 
   /**
@@ -27,7 +24,7 @@ export class WriteSequencer {
     const text = formatWriteSequence({
       client: this.#clientId,
       sequence,
-      highestAbandoned: this.#highestAbandoned,
+      highestAbandoned: this.#highestAbandonedSequence,
       repeatsKeys,
       epoch: this.#epoch,
     });
@@ -36,11 +33,11 @@ export class WriteSequencer {
 
   /** Called when a write of this message has ended with an unknown outcome. */
   abandon({ sequence }: SequenceHeader): void {
-    this.#highestAbandoned = Math.max(this.#highestAbandoned, sequence);
+    this.#highestAbandonedSequence = Math.max(this.#highestAbandonedSequence, sequence);
   }
 
   /**
-   * Adopts the leader's epoch after it has rejected a write.
+   * Adopts the leader's epoch after the leader has rejected a write as stale.
    *
    * @param details The fields of the failure `stale-write`.
    */

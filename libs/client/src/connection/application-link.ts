@@ -18,27 +18,20 @@ export interface ApplicationLinkOptions {
   readonly inboxPrefix: string;
   /** Called with each subject that the broker doesn't let this connection use. */
   readonly onDenied: (subject: string) => void;
-  /**
-   * Called with the text of any other error of the broker. It may be about the application's own messages.
-   */
+  /** Called with the text of any other error that the broker reports. The error may concern the application's own messages. */
   readonly onError: (text: string) => void;
 }
 
 const NO_RESPONDERS = 503;
 
-/**
- * The broker link of a client that uses the application's NATS connection. Closing it ends only its own
- * subscriptions. It uses only the connection's public methods, so any version of the NATS client works. But
- * these report a lost connection late. A request made in that moment may be sent after the reconnect, and
- * ends with an unknown outcome.
- */
+/** The broker link of a client that uses the application's NATS connection. Closing the link ends only the link's own subscriptions. The link uses only the connection's public methods, so any version of the NATS client works. But those methods report a lost connection late. A request made before that report may be sent after the reconnect, and ends with an unknown outcome. */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
   readonly #options: ApplicationLinkOptions;
   readonly #connection: NatsConnectionLike;
   readonly #subscriptions = new Set<NatsSubscriptionLike>();
   #status: TransportStatus;
-  #statusChanged: (status: TransportStatus) => void = () => undefined;
+  #onStatusChange: (status: TransportStatus) => void = () => undefined;
 
   constructor(options: ApplicationLinkOptions, { connection }: { readonly connection: NatsConnectionLike }) {
     this.#options = options;
@@ -63,7 +56,7 @@ export class ApplicationLink implements BrokerLink {
   }
 
   attach(statusChanged: (status: TransportStatus) => void): void {
-    this.#statusChanged = statusChanged;
+    this.#onStatusChange = statusChanged;
   }
 
   send(
@@ -74,7 +67,7 @@ export class ApplicationLink implements BrokerLink {
   ): boolean {
     if (!this.connected || !isSendable(subject, reply)) return false;
     try {
-      // Copied, because the connection keeps the payload until the end of the turn.
+      // The payload is copied, because the connection keeps a reference to it until the end of the event loop turn.
       this.#connection.publish(subject, Buffer.from(payload), {
         ...(reply !== undefined && { reply }),
         ...(headers !== undefined && { headers: toNatsHeaders(headers) }),
@@ -89,7 +82,7 @@ export class ApplicationLink implements BrokerLink {
 
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     if (this.#status === "closed") throw new TransportClosedError(`subscribe to ${subject}`);
-    if (this.#connection.isDraining?.() === true) return { unsubscribe: () => undefined }; // it closes soon
+    if (this.#connection.isDraining?.() === true) return { unsubscribe: () => undefined }; // a draining connection closes soon
     const subscription = this.#connection.subscribe(subject, {
       ...(queue !== undefined && { queue }),
       callback: (error, message) => {
@@ -137,7 +130,7 @@ export class ApplicationLink implements BrokerLink {
   #setStatus(status: TransportStatus): void {
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
-    this.#statusChanged(status);
+    this.#onStatusChange(status);
   }
 }
 
@@ -150,7 +143,7 @@ function isConnected(connection: NatsConnectionLike): boolean {
   return !connection.isClosed() && protocol?.connected !== false;
 }
 
-/** `nats` has the subject in `permissionContext`, and `@nats-io/transport-node` in `error`. */
+/** Returns the subject that the broker denied, from an error event. The package `nats` has the subject in `permissionContext`, and `@nats-io/transport-node` in `error`. */
 function deniedSubject(event: object): string | undefined {
   const { permissionContext, error } = event as Readonly<Record<string, { readonly subject?: unknown }>>;
   const subject = permissionContext?.subject ?? error?.subject;
@@ -158,7 +151,7 @@ function deniedSubject(event: object): string | undefined {
 }
 
 /**
- * `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in
+ * Returns the message of an error event. `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in
  * the connection.
  */
 function errorText(event: object, connection: NatsConnectionLike): string {
@@ -173,7 +166,7 @@ function errorText(event: object, connection: NatsConnectionLike): string {
  */
 function deliver(message: NatsMessageLike, receive: LinkReceiver): void {
   try {
-    receive(linkMessage(message));
+    receive(toLinkMessage(message));
   } catch (error) {
     queueMicrotask(() => {
       throw error;
@@ -181,7 +174,7 @@ function deliver(message: NatsMessageLike, receive: LinkReceiver): void {
   }
 }
 
-function linkMessage({ subject, data, reply, headers }: NatsMessageLike): LinkMessage {
+function toLinkMessage({ subject, data, reply, headers }: NatsMessageLike): LinkMessage {
   return {
     subject,
     payload: data,

@@ -1,10 +1,7 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { errorResult, SUBSCRIPTION_LIMIT_TEXT } from "../calls/transport-failure";
 
-/**
- * The pending requests to a subject that has never responded, and how many denials the broker has sent for
- * it.
- */
+/** The pending requests to a subject from which no response has ever come, and the number of permission denials that the broker has sent for that subject. */
 interface PendingRequests {
   readonly callbacks: Set<(result: RequestResult) => void>;
   denials: number;
@@ -20,21 +17,18 @@ export class BrokerDenials {
    * application didn't make those requests.
    */
   deniedDuringDiscovery: Set<string> | undefined;
-  /**
-   * The explanation for failing calls, set by `connect` if the broker had only other clusters. It applies
-   * until the cluster has responded.
-   */
+  /** The explanation that is added to the errors of failing calls. `connect` sets it if only other clusters than the configured one responded on the broker. The explanation is used until the configured cluster has responded. */
   missingClusterMessage: string | undefined;
   /** Why the last login has failed. */
   loginError: string | undefined;
-  /** Returns true if a denial belongs to a probe of the library. Such a denial is not reported either. */
+  /** Returns true if a permission denial concerns one of the library's own probe requests. Such a denial is not reported to the application. */
   handleProbeDenial: ((subject: string) => boolean) | undefined;
   /**
    * The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next
    * response or connection.
    */
   brokerError: string | undefined;
-  /** Counts the subscriptions that the broker has refused at its limit. It doesn't tell which they were. */
+  /** Counts the subscriptions that the broker has refused because of its subscription limit. The broker doesn't say which subscriptions it refused. */
   refusedSubscriptions = 0;
   readonly #respondedSubjects = new Set<string>();
   readonly #pendingBySubject = new Map<string, PendingRequests>();
@@ -56,7 +50,7 @@ export class BrokerDenials {
       this.#respondedSubjects.size === 0 && this.missingClusterMessage
         ? `. ${this.missingClusterMessage}`
         : "";
-    for (const end of [...pending.callbacks]) end(errorResult("PERMISSION_DENIED", message + hint));
+    for (const finishRequest of [...pending.callbacks]) finishRequest(errorResult("PERMISSION_DENIED", message + hint));
   };
 
   readonly handleBrokerError = (text: string): void => {
@@ -74,21 +68,21 @@ export class BrokerDenials {
         if (this.#respondedSubjects.has(subject))
           return transport.request(subject, payload, options, callback);
         const pending = this.#pendingBySubject.get(subject) ?? { callbacks: new Set(), denials: 0 };
-        const end = (result: RequestResult): void => {
-          if (!pending.callbacks.delete(end)) return;
+        const finishRequest = (result: RequestResult): void => {
+          if (!pending.callbacks.delete(finishRequest)) return;
           if (pending.callbacks.size === 0) this.#pendingBySubject.delete(subject);
           callback(result);
         };
         transport.request(subject, payload, options, (result) => {
           if (result.kind === "answer") this.#respondedSubjects.add(subject);
-          // The denials so far may be this request's.
+          // The denials counted so far may belong to this failed request, so they must not count against the other requests.
           else pending.denials = 0;
-          const why = this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
-          end(
-            result.kind === "no-responders" && why !== undefined ? errorResult("UNAVAILABLE", why) : result,
+          const missingClusterMessage = this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
+          finishRequest(
+            result.kind === "no-responders" && missingClusterMessage !== undefined ? errorResult("UNAVAILABLE", missingClusterMessage) : result,
           );
         });
-        pending.callbacks.add(end);
+        pending.callbacks.add(finishRequest);
         this.#pendingBySubject.set(subject, pending);
       },
     };

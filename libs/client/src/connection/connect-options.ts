@@ -17,7 +17,7 @@ import { describeValue } from "../values/bytes";
 import type { NatsConnectionLike } from "./nats-connection";
 import { isRecord } from "../values/record";
 
-const FILE = option<string>(
+const FILE_PATH_OPTION = option<string>(
   "the path of a file, and not empty",
   (value) => typeof value === "string" && value !== "",
 );
@@ -30,19 +30,14 @@ export const CLIENT_OPTIONS = {
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /**
-   * The most calls that may be pending. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536.
-   */
+  /** The maximum number of pending calls. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536. */
   pendingCallsMax: LIMIT,
   /**
    * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision.
    * Default: the client uses the application's OpenTelemetry, and makes spans with it.
    */
   traceparent: callback<() => string | undefined>(),
-  /**
-   * Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default:
-   * false.
-   */
+  /** Whether the client's tracing spans record the first key of each call, and the job ids that the application chose. Default: false. */
   traceKeys: BOOLEAN,
   /**
    * Puts the error message of a failed job into its span. A message may quote the payload. Default: false.
@@ -65,38 +60,32 @@ export type ClientOptions = {
 export const CLUSTER_OPTIONS = {
   /** The cluster's name. Default: the only cluster on the broker, which must be running. */
   cluster: STRING,
-  /**
-   * What to do if only other clusters respond on the broker. If true, `connect` fails. If false, it doesn't
-   * check. By default it succeeds, and calls that fail name the other clusters.
-   */
+  /** What to do if only other clusters respond on the broker. If true, `connect` fails. If false, `connect` doesn't check. By default `connect` succeeds, and the errors of failing calls list the other clusters. */
   checkCluster: BOOLEAN,
 };
-/** Which cluster on the broker is meant. */
+/** The options that select one of the clusters on the broker. */
 export type ClusterOptions = OptionsOf<typeof CLUSTER_OPTIONS>;
 
 export const TLS_OPTIONS = {
   /** The CA that signs the brokers' certificates. Default: the CAs that Node trusts. */
-  trustedCaFile: FILE,
+  trustedCaFile: FILE_PATH_OPTION,
   /** The client's certificate, for brokers that require one. */
-  certFile: FILE,
-  keyFile: FILE,
+  certFile: FILE_PATH_OPTION,
+  keyFile: FILE_PATH_OPTION,
 };
 /** PEM files for brokers with TLS. */
 export type TlsOptions = OptionsOf<typeof TLS_OPTIONS>;
 
 export const BROKER_OPTIONS = {
-  /**
-   * The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a
-   * list, or have commas between them.
-   */
+  /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Give several addresses as an array, or separated by commas. */
   servers: required(option<string | readonly string[]>("the brokers' addresses", isAddressList)),
-  /** The name of the service. The broker's monitoring shows it, too. */
+  /** The name of the application's service. The name also appears in the broker's monitoring. */
   name: STRING,
   /**
    * A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is
    * read for each login.
    */
-  credentialsFile: FILE,
+  credentialsFile: FILE_PATH_OPTION,
   /** The TLS settings. Any value requires TLS, even `{}`. */
   tls: option<TlsOptions>("an object, such as { trustedCaFile }", isRecord),
   /** Called when the broker refuses a subject. Must not throw. */
@@ -129,7 +118,7 @@ export type SharedConnectOptions = OptionsOf<typeof CLIENT_OPTIONS> &
   ClusterOptions &
   SharedConnectionOptions;
 
-const ADVICE = {
+const UNKNOWN_OPTION_ADVICE = {
   ...adviceFor(
     ["user", "username", "password", "pass", "auth"],
     "A user of the cluster is credentials: { user, password }. A user of the broker goes into its address (nats://USER:PASSWORD@HOST), or credentialsFile.",
@@ -146,16 +135,18 @@ const ADVICE = {
 const CONNECT_CALL = new CallDeclaration(
   "connect",
   { ...BROKER_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
-  ADVICE,
+  UNKNOWN_OPTION_ADVICE,
 );
 const SHARED_CONNECT_CALL = new CallDeclaration(
   "connect with a connection",
   { ...SHARED_CONNECTION_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
-  ADVICE,
+  UNKNOWN_OPTION_ADVICE,
 );
-const TLS = new CallDeclaration("tls", TLS_OPTIONS);
+const TLS_DECLARATION = new CallDeclaration("tls", TLS_OPTIONS);
 
 /**
+ * Validates the options of `connect`.
+ *
  * @throws {QuorateError} INVALID_ARGUMENT
  * @throws {ClusterNameError}
  */
@@ -168,7 +159,7 @@ export function checkConnectOptions(options: ConnectOptions | SharedConnectOptio
     throw invalidArgument("Give a NATS connection as an option: connect({ connection })");
   if ((options as Partial<SharedConnectOptions>).connection === undefined) {
     const { tls } = CONNECT_CALL.check(options as ConnectOptions);
-    if (tls !== undefined) TLS.check(tls);
+    if (tls !== undefined) TLS_DECLARATION.check(tls);
   } else {
     const { connection } = SHARED_CONNECT_CALL.check(options as SharedConnectOptions);
     if (connection.isClosed() || connection.isDraining?.() === true)

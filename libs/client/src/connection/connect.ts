@@ -30,9 +30,7 @@ export interface OpenConnection {
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
   readonly denials: BrokerDenials;
-  /**
-   * Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's.
-   */
+  /** Chooses the broker, and moves the connection to another broker if needed. `undefined` if the client uses the application's own connection. */
   readonly choice?: LeaderSearch;
   /**
    * Returns the inbox prefix that this client would use in the given cluster, or while the cluster is
@@ -90,7 +88,7 @@ async function connectToBroker(
 ): Promise<OpenConnection> {
   const { servers, tls, credentialsFile } = options;
   const denials = new BrokerDenials(options.onDenied);
-  const { login, ...access } = brokerAccess({
+  const { login, ...accessOptions } = brokerAccess({
     natsUrl: typeof servers === "string" ? splitAddresses(servers) : servers,
     brokerCredentials: credentialsFile,
     needsTls: tls !== undefined,
@@ -98,43 +96,42 @@ async function connectToBroker(
     brokerCertFile: tls?.certFile,
     brokerKeyFile: tls?.keyFile,
   });
-  const inboxPrefixIn = (cluster: string | undefined): string =>
+  const inboxPrefixForCluster = (cluster: string | undefined): string =>
     userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
-  let inboxPrefix = inboxPrefixIn(options.cluster);
-  // A member's broker is named after its cluster, so the inbox can be guessed from the server info. That
-  // broker would deny the default inbox to a logged-in user, and log an error.
+  let inboxPrefix = inboxPrefixForCluster(options.cluster);
+  // The broker that a member runs is named after the member's cluster, so the inbox prefix can be guessed from the server info. The guess is needed because that broker would deny the default inbox to a logged-in user, and log an error.
   const guessInboxPrefix = (broker: BrokerServerInfo | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
-      inboxPrefix = inboxPrefixIn(natsClusterName(broker));
+      inboxPrefix = inboxPrefixForCluster(natsClusterName(broker));
     return inboxPrefix;
   };
   const guessesInbox = options.cluster === undefined && login !== undefined;
   const knownBrokers = new KnownBrokers(clock);
-  const dial = async (first?: BrokerAddress): Promise<DialedConnection> => {
+  const dial = async (preferredBroker?: BrokerAddress): Promise<DialedConnection> => {
     let serverInfo: BrokerServerInfo | undefined;
     let addresses: readonly BrokerAddress[] = [];
     let connection: DialedConnection | undefined = undefined;
-    const isCurrent = (): boolean =>
-      connection === undefined ? first === undefined : connection === choice.current;
+    const isCurrentConnection = (): boolean =>
+      connection === undefined ? preferredBroker === undefined : connection === brokerChoice.current;
     const transport = await NatsTransport.connect(
       {
-        ...access,
-        first,
+        ...accessOptions,
+        first: preferredBroker,
         inboxPrefix,
-        inboxPrefixFromInfo: guessesInbox && first === undefined ? guessInboxPrefix : undefined,
+        inboxPrefixFromInfo: guessesInbox && preferredBroker === undefined ? guessInboxPrefix : undefined,
         name: options.name ?? "quorate-client",
         onAddresses: (announced) => {
           addresses = announced;
-          if (isCurrent()) knownBrokers.update(addresses);
+          if (isCurrentConnection()) knownBrokers.update(addresses);
         },
-        onUnresponsive: () => choice.silent(connection!),
+        onUnresponsive: () => brokerChoice.silent(connection!),
         onServerInfo: (info) => (serverInfo = info),
         onNotice: (notice) => {
           if (notice.kind === "permission-denied") {
             const isForHealthCheck = connection?.checks.handleDenial(notice.subject) === true;
-            if (!isForHealthCheck && isCurrent()) denials.handleDenial(notice.subject);
+            if (!isForHealthCheck && isCurrentConnection()) denials.handleDenial(notice.subject);
           }
-          if (!isCurrent()) return;
+          if (!isCurrentConnection()) return;
           if (notice.kind === "broker-error") denials.handleBrokerError(notice.error);
           if (notice.kind === "not-publishable") denials.handleBrokerError(messageOf(notice.error));
           if (notice.kind !== "login-failed") return;
@@ -144,63 +141,60 @@ async function connectToBroker(
       },
       { clock },
     );
-    const secrecy = (): ReturnType<PrivacyCheck> => privacyError(serverInfo, login !== undefined);
+    const checkPrivacy = (): ReturnType<PrivacyCheck> => privacyError(serverInfo, login !== undefined);
     return (connection = {
       transport,
       checks: new InstanceChoice({}, transport, clock),
-      secrecy,
-      isPrivate: () => secrecy() === undefined,
+      secrecy: checkPrivacy,
+      isPrivate: () => checkPrivacy() === undefined,
       serverInfo: () => serverInfo,
       addresses: () => addresses,
     });
   };
-  const brokers = {
-    addresses: (): string[] => knownBrokers.failoverOrder(choice.current.transport.broker?.()?.address),
-    dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
+  const brokerDialer = {
+    addresses: (): string[] => knownBrokers.failoverOrder(brokerChoice.current.transport.broker?.()?.address),
+    dial: async (address: string, needsDifferentBroker: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
-      // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave
-      // its socket open at a paused broker.
+      // Read the server info over a separate connection, before any secret is sent. This also detects a paused broker, at which the `nats` package would leave its socket open.
       const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(
         broker.url,
         SERVER_INFO_TIMEOUT_MS,
-        access.tls,
+        accessOptions.tls,
       );
-      const currentInfo = choice.current.serverInfo();
-      if (isOtherWanted && name === currentInfo?.server_name) throw new Error("it is the same broker");
+      const currentInfo = brokerChoice.current.serverInfo();
+      if (needsDifferentBroker && name === currentInfo?.server_name) throw new Error("it is the same broker");
       if (broker.withdrawnAt < Infinity && cluster !== currentInfo?.cluster)
         throw new Error("the address belongs to another cluster now");
       const connection = await dial({ ...broker, isHandshakeFirst });
-      if (options.credentials === undefined || connection.isPrivate() || !choice.current.isPrivate())
+      if (options.credentials === undefined || connection.isPrivate() || !brokerChoice.current.isPrivate())
         return connection;
       await connection.transport[Symbol.asyncDispose]();
       throw new Error("others could hear a password there");
     },
   };
-  const choice: BrokerChoice<DialedConnection> = new BrokerChoice(await dial(), brokers, clock);
-  choice.transport.onStatus((status) => {
+  const brokerChoice: BrokerChoice<DialedConnection> = new BrokerChoice(await dial(), brokerDialer, clock);
+  brokerChoice.transport.onStatus((status) => {
     if (status !== "connected") return;
     denials.loginError = undefined;
-    knownBrokers.update(choice.current.addresses());
+    knownBrokers.update(brokerChoice.current.addresses());
   });
   return {
-    transport: choice.transport,
-    choice,
+    transport: brokerChoice.transport,
+    choice: brokerChoice,
     inboxPrefix,
-    inboxPrefixForCluster: inboxPrefixIn,
+    inboxPrefixForCluster,
     denials,
-    secrecy: () => choice.current.secrecy(),
-    brokerCluster: () => natsClusterName(choice.current.serverInfo()),
+    secrecy: () => brokerChoice.current.secrecy(),
+    brokerCluster: () => natsClusterName(brokerChoice.current.serverInfo()),
   };
 }
 
-/**
- * Splits at commas, as the command line does. In one address with a login, a comma is a part of the password.
- */
+/** Splits a list of broker addresses at commas, as the command line does. A text with exactly one `@` is a single address with a login, whose password may contain commas. */
 function splitAddresses(servers: string): string[] {
   return servers.split("@").length === 2 ? [servers] : servers.split(",").map((address) => address.trim());
 }
 
-/** The headers of a message count towards the broker's limit. */
+/** The space that is reserved for a message's headers, which count towards the broker's limit on the message size. */
 const HEADER_BYTES_MAX = 4096;
 
 /** Uses a connection of the application. Disposing of the transport leaves it open. */
@@ -215,9 +209,9 @@ function shareConnection(
   };
   const configuredPrefix = options.inboxPrefix ?? connectionOptions?.inboxPrefix ?? ANONYMOUS_INBOX;
   const hasOwnInbox = configuredPrefix.split(".", 1)[0] !== ANONYMOUS_INBOX;
-  const inboxPrefixIn = (cluster: string | undefined): string =>
+  const inboxPrefixForCluster = (cluster: string | undefined): string =>
     userInboxPrefix(cluster, hasOwnInbox ? undefined : anonymousUser(options), configuredPrefix);
-  const inboxPrefix = inboxPrefixIn(options.cluster);
+  const inboxPrefix = inboxPrefixForCluster(options.cluster);
   const link = new ApplicationLink(
     { inboxPrefix, onDenied: denials.handleDenial, onError: denials.handleBrokerError },
     { connection },
@@ -231,17 +225,14 @@ function shareConnection(
   return {
     transport,
     inboxPrefix,
-    inboxPrefixForCluster: inboxPrefixIn,
+    inboxPrefixForCluster,
     denials,
     secrecy: () => privacyError(connection.info, hasOwnInbox),
     brokerCluster: () => natsClusterName(connection.info),
   };
 }
 
-/**
- * Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in
- * `options`.
- */
+/** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that name in the connection's `options`. */
 export function withDefaultName<Options extends { readonly name?: string | undefined }>(
   options: Options,
 ): Options {

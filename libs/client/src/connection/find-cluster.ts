@@ -5,10 +5,7 @@ import { invalidArgument, QuorateError } from "../errors";
 import { discoverClusterNames, infoSubject } from "./discover-cluster-names";
 import { openConnection, type AnyConnectOptions, type OpenConnection } from "./connect";
 
-/**
- * `connect` can't tell which cluster is meant. The code is NOT_FOUND for a wrong name, and INVALID_ARGUMENT
- * for a missing one.
- */
+/** Thrown when `connect` can't determine which cluster to use. The code is NOT_FOUND for a wrong cluster name, and INVALID_ARGUMENT for a missing name. */
 export class UnknownClusterError extends QuorateError {
   constructor(
     code: "NOT_FOUND" | "INVALID_ARGUMENT",
@@ -20,21 +17,20 @@ export class UnknownClusterError extends QuorateError {
   }
 }
 
-/** The timeout of a probe for subscribers. After it, the cluster is assumed to exist. */
+/** The timeout of a probe that checks whether a subject has subscribers. If the probe times out, the cluster is assumed to exist. */
 const PROBE_TIMEOUT_MS = 1000;
 /** How long one round of service discovery collects responses. The number of responders is unknown. */
-const LISTEN_MS = 250;
+const DISCOVERY_LISTEN_MS = 250;
 /**
  * How many discovery rounds to try while nothing responds. Without a cluster name the client can't continue,
  * so it waits longer for a busy gateway.
  */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
-/** A fan-out shows that its cluster exists, also before a gateway is up. */
-const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
+/** The services whose responses reveal a cluster. Fan-outs are included, because a fan-out may be up before any gateway is. */
+const DISCOVERY_SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 
 /**
- * Connects to the broker, and finds the cluster's name or checks it. Any name passes unless `checkCluster` is
- * true, because its cluster may start later. Calls that fail until then tell which clusters there are.
+ * Connects to the broker, and discovers the cluster's name or checks the configured name. Any name is accepted unless `checkCluster` is true, because the cluster may start later. Until it starts, the errors of failing calls list the clusters that exist.
  *
  * @throws {UnknownClusterError}
  */
@@ -43,32 +39,32 @@ export async function connectToCluster(
   clock: Clock,
 ): Promise<OpenConnection & { readonly cluster: string }> {
   const { cluster, checkCluster } = options;
-  const connected = await openConnection(options, clock);
-  if (cluster !== undefined && checkCluster === false) return { ...connected, cluster };
+  const connection = await openConnection(options, clock);
+  if (cluster !== undefined && checkCluster === false) return { ...connection, cluster };
   let clusterName: string;
   try {
-    const search = new ClusterSearch(connected, clock);
+    const search = new ClusterSearch(connection, clock);
     clusterName = await (cluster === undefined
       ? search.findOnlyCluster()
       : search.confirmCluster(cluster, options));
     if (
-      connected.inboxPrefixForCluster(clusterName) === connected.inboxPrefix &&
+      connection.inboxPrefixForCluster(clusterName) === connection.inboxPrefix &&
       (cluster !== undefined || !search.isInboxDenied)
     ) {
-      connected.denials.deniedDuringDiscovery = undefined;
-      return { ...connected, cluster: clusterName };
+      connection.denials.deniedDuringDiscovery = undefined;
+      return { ...connection, cluster: clusterName };
     }
   } catch (error) {
-    await connected.transport[Symbol.asyncDispose]();
+    await connection.transport[Symbol.asyncDispose]();
     throw error;
   }
-  // The inbox of a user has the cluster's name in it.
-  await connected.transport[Symbol.asyncDispose]();
+  // A user's inbox prefix contains the cluster's name, so reconnect now that the name is known.
+  await connection.transport[Symbol.asyncDispose]();
   return connectToCluster({ ...options, cluster: clusterName }, clock);
 }
 
 class ClusterSearch {
-  readonly #denied = new Set<string>();
+  readonly #deniedSubjects = new Set<string>();
   /** True if the broker has a gateway, whether or not its response arrives. */
   #hasGateway = false;
 
@@ -76,13 +72,13 @@ class ClusterSearch {
     private readonly connected: OpenConnection,
     private readonly clock: Clock,
   ) {
-    connected.denials.deniedDuringDiscovery = this.#denied;
+    connected.denials.deniedDuringDiscovery = this.#deniedSubjects;
   }
 
   /** True if the broker has refused the subscription for responses. */
   get isInboxDenied(): boolean {
-    const start = `${this.connected.inboxPrefix}.`;
-    return [...this.#denied].some((subject) => subject.startsWith(start) && subject.endsWith(".*.*"));
+    const inboxSubjectPrefix = `${this.connected.inboxPrefix}.`;
+    return [...this.#deniedSubjects].some((subject) => subject.startsWith(inboxSubjectPrefix) && subject.endsWith(".*.*"));
   }
 
   /** Returns the name of the only cluster. */
@@ -101,7 +97,7 @@ class ClusterSearch {
     if (clusters.length > 1) return `the broker has several: ${clusters.join(", ")}`;
     if (brokerError !== undefined)
       return `the search for clusters has failed with the broker's error "${brokerError}"`;
-    if (this.#denied.size > 0) return "the broker doesn't let this connection ask for its clusters";
+    if (this.#deniedSubjects.size > 0) return "the broker doesn't let this connection ask for its clusters";
     if (this.#hasGateway)
       return "answers from another account of the broker arrive only with the cluster's name";
     return "no cluster answers on the broker";
@@ -115,20 +111,19 @@ class ClusterSearch {
     const batchSubject = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayHaveSubscriber(batchSubject)) && !this.isInboxDenied) return cluster;
     const clusters = await this.#discover(DISCOVERY_ROUNDS.named, cluster);
-    const reportMissing = (others: string): void => {
-      const message = `There was no cluster "${cluster}" on the broker when this client connected. ${others}`;
+    const reportMissing = (otherClustersText: string): void => {
+      const message = `There was no cluster "${cluster}" on the broker when this client connected. ${otherClustersText}`;
       if (checkCluster === true) throw new UnknownClusterError("NOT_FOUND", message, clusters);
       this.connected.denials.missingClusterMessage = message;
     };
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
-    // Another account sends its responses only to inboxes with the right name, so the other clusters can't be
-    // listed.
-    const mayBeInOtherAccount = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
+    // A cluster in another NATS account sends its responses only to inboxes that contain its name, so such clusters can't be discovered.
+    const mayBeInOtherAccount = clusters.length === 0 && this.#hasGateway && this.#deniedSubjects.size === 0;
     if (mayBeInOtherAccount && (await this.#hasOnlyOtherGateways(batchSubject)))
       reportMissing("There was another, whose name this account can't ask for");
     const { inboxPrefix, secrecy, denials } = this.connected;
-    // A client that may not send its password learns that, and what to do, from its first call.
+    // If the broker isn't private enough for the client's password, the client's first call reports that problem and its remedy.
     if (!this.isInboxDenied || (credentials !== undefined && secrecy() !== undefined)) return cluster;
     throw invalidArgument(
       `The broker doesn't let this connection receive answers at ${inboxPrefix}.>. Is "${cluster}" the cluster's name? ` +
@@ -136,17 +131,14 @@ class ClusterSearch {
     );
   }
 
-  /** Asks again, because the cluster's own gateway may have started or stopped in the meantime. */
+  /** Returns true if the broker has gateways, but none of this cluster. Both subjects are probed again, because the cluster's own gateway may have started or stopped in the meantime. */
   async #hasOnlyOtherGateways(batchSubject: string): Promise<boolean> {
     const subjects = [batchSubject, infoSubject(SERVICE_NAME.gateway)];
-    const [own, any] = await Promise.all(subjects.map((subject) => this.#mayHaveSubscriber(subject)));
-    return any === true && own === false;
+    const [hasOwnGateway, hasAnyGateway] = await Promise.all(subjects.map((subject) => this.#mayHaveSubscriber(subject)));
+    return hasAnyGateway === true && hasOwnGateway === false;
   }
 
-  /**
-   * Discovers clusters when no name is configured. A logged-in client may have guessed its inbox wrongly from
-   * the server info, at a broker that only looks like a member's. So the default inbox is tried too.
-   */
+  /** Discovers clusters when no name is configured. A logged-in client guesses its inbox from the broker's server info. The guess is wrong if the broker only looks like one that a member runs, so the default inbox is tried too. */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
@@ -158,43 +150,38 @@ class ClusterSearch {
     return await this.#discover(DISCOVERY_ROUNDS.nameless);
   }
 
-  async #discover(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
-    const { transport, brokerCluster, inboxPrefixForCluster: inboxPrefixIn } = this.connected;
+  async #discover(rounds: number, expectedCluster?: string, otherInbox?: string): Promise<string[]> {
+    const { transport, brokerCluster, inboxPrefixForCluster } = this.connected;
     const mayRespond = await Promise.all(
-      SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))),
+      DISCOVERY_SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))),
     );
-    const services = SERVICES.filter((_, index) => mayRespond[index]);
+    const services = DISCOVERY_SERVICES.filter((_, index) => mayRespond[index]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;
     if (otherInbox === undefined && this.isInboxDenied) {
-      // The brokers of members have the name of their cluster, and let a user receive only there.
-      const other = inboxPrefixIn(brokerCluster());
-      if (other === inboxPrefix) return [];
-      inboxPrefix = other;
+      // A broker that a member runs is named after the cluster, and lets a user receive only at an inbox with that name.
+      const guessedInboxPrefix = inboxPrefixForCluster(brokerCluster());
+      if (guessedInboxPrefix === inboxPrefix) return [];
+      inboxPrefix = guessedInboxPrefix;
     }
-    const options = { inboxPrefix, services, listenMs: LISTEN_MS, expected };
+    const options = { inboxPrefix, services, listenMs: DISCOVERY_LISTEN_MS, expected: expectedCluster };
     for (let round = 0; round < rounds && services.length > 0; round += 1) {
-      const denials = this.#denied.size;
+      const deniedCountBefore = this.#deniedSubjects.size;
       const clusters = await discoverClusterNames(options, { transport, clock: this.clock });
-      if (clusters.length > 0 || this.#denied.size > denials) return clusters;
+      if (clusters.length > 0 || this.#deniedSubjects.size > deniedCountBefore) return clusters;
     }
     return [];
   }
 
-  /**
-   * Returns false if the broker refuses the subject or has no subscriber for it. Only the broker is waited
-   * for, and no service sees a request: a cluster that is busy, has no majority or wants a user makes no
-   * difference.
-   */
+  /** Returns false if the broker denies the subject or has no subscriber for it. This probe waits only for the broker, and services ignore it. So the result is the same if the cluster is busy, has no majority or requires authentication. */
   async #mayHaveSubscriber(subject: string): Promise<boolean> {
     const { transport } = this.connected;
     const result = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
-    // The broker's refusal comes before the end of the first flush, but the connection reports it some turns
-    // later.
+    // The broker's denial arrives before the first flush ends, but the connection reports the denial some event loop turns later. So flush twice.
     const flushed = transport.flush().then(() => transport.flush());
     const kind = await Promise.race([result.promise, flushed.catch(() => undefined)]);
-    return kind !== "no-responders" && !this.#denied.has(subject);
+    return kind !== "no-responders" && !this.#deniedSubjects.has(subject);
   }
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { BrokerAddress } from "@quorate/transport-nats";
 
-/** How long an address is kept after the brokers stop announcing it. Later it may belong to another pod. */
+/** How long a broker's address is kept after the brokers stop announcing it. Later the address may belong to another Kubernetes pod. */
 const WITHDRAWN_RETENTION_MS = 10 * 60_000;
 
 export interface KnownBroker extends BrokerAddress {
@@ -11,12 +11,9 @@ export interface KnownBroker extends BrokerAddress {
   readonly rank: number;
 }
 
-/**
- * The brokers that the client may fail over to. Those that are no longer announced are kept for a while,
- * because a partitioned broker withdraws the others' addresses just when the client needs them.
- */
+/** The brokers that the client may fail over to. Brokers that are no longer announced are kept for a while, because a partitioned broker stops announcing the other brokers just when the client needs their addresses. */
 export class KnownBrokers {
-  /** By address. */
+  /** The known brokers, keyed by address. */
   readonly #brokers = new Map<string, KnownBroker>();
 
   constructor(private readonly clock: Clock) {}
@@ -28,8 +25,8 @@ export class KnownBrokers {
    */
   update(brokers: readonly BrokerAddress[]): void {
     const now = this.clock.now();
-    for (const known of this.#pruneAndList())
-      this.#brokers.set(known.address, { ...known, withdrawnAt: Math.min(known.withdrawnAt, now) });
+    for (const knownBroker of this.#pruneAndList())
+      this.#brokers.set(knownBroker.address, { ...knownBroker, withdrawnAt: Math.min(knownBroker.withdrawnAt, now) });
     for (const broker of brokers) {
       const { tlsName = "", rank = Math.random() } = this.#brokers.get(broker.address) ?? {};
       this.#brokers.set(broker.address, {
@@ -45,7 +42,7 @@ export class KnownBrokers {
     return this.#brokers.get(address);
   }
 
-  /** Returns the addresses in the order in which to try them, with the present one last. */
+  /** Returns the addresses in the order in which to try them, with the current broker's address last. */
   failoverOrder(currentAddress: string | undefined): string[] {
     const sortKey = ({ address, withdrawnAt, rank }: KnownBroker): number => {
       if (address === currentAddress) return rank + 2;

@@ -11,11 +11,8 @@ import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure"
 import { warnOnce } from "../warnings";
 import type { OpenConnection } from "./connect";
 
-/**
- * How long a request is buffered while no gateway responds. The call is then told that it was not sent, and
- * retries. So if it times out, its outcome is definite.
- */
-const BUFFER_MS = 1000;
+/** How long a request is buffered while no gateway responds. The request then fails as not sent, and its call retries. So a call that times out while buffered is known to have had no effect. */
+const BUFFER_TIMEOUT_MS = 1000;
 
 /**
  * Routes a client's requests to a responsive gateway or fan-out, and explains the failure if there is none.
@@ -32,7 +29,7 @@ export class ServiceRequests implements Requests {
   /** The inbox prefix at which a response has arrived. The next login may use another one. */
   #verifiedInbox: string | undefined;
   #hasBufferTimedOut = false;
-  /** True if the last probe has come through a service import. */
+  /** True if the response to the last probe shows that this NATS account imports the cluster as a service, and not as streams. */
   #isImportedAsService = false;
 
   constructor(
@@ -42,7 +39,7 @@ export class ServiceRequests implements Requests {
   ) {
     const { transport, denials } = connected;
     const options = {
-      queueTimeoutMs: BUFFER_MS,
+      queueTimeoutMs: BUFFER_TIMEOUT_MS,
       queueTimeoutResult: this.#bufferTimeoutResult,
       onProbeResult: this.#onProbeResponse,
     };
@@ -57,7 +54,7 @@ export class ServiceRequests implements Requests {
   /** Probes for a gateway, and emits a process warning if none responds. */
   warnIfUnresponsive(): Promise<void> {
     return new Promise((resolve) =>
-      this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * BUFFER_MS, (result) => {
+      this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * BUFFER_TIMEOUT_MS, (result) => {
         if (result.kind === "not-sent" && result.reason !== undefined && !this.#isInboxVerified)
           warnOnce("QUORATE_NO_ANSWERS", `Calls will fail, because ${result.reason}.`);
         resolve();
@@ -100,10 +97,7 @@ export class ServiceRequests implements Requests {
     return this.#verifiedInbox === this.#inboxPrefix;
   }
 
-  /**
-   * Adds the broker's last error to a failure. The broker doesn't say which message it has refused, so the
-   * outcome stays as it is.
-   */
+  /** Adds the broker's last error to a failed result. The broker doesn't say which message it has refused, so an unknown outcome stays unknown. */
   #withBrokerError(result: RequestResult): RequestResult {
     const { denials } = this.connected;
     if (result.kind === "answer") denials.brokerError = undefined;

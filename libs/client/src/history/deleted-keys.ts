@@ -8,10 +8,7 @@ import { withJson } from "../json";
 
 export const DELETED_KEYS_OPTIONS = {
   ...HISTORY_OPTIONS,
-  /**
-   * True leaves out `previous`, so that no values are read. A `get` at the revision before a deletion returns
-   * one. Default: false.
-   */
+  /** If true, the results omit `previous`, so that no values are read. To get such a value later, call `get` at the revision before the deletion. Default: false. */
   keysOnly: BOOLEAN,
   /**
    * Only the deletions after this revision count. The older history is not read, which is faster. Default: 0.
@@ -27,7 +24,7 @@ export interface DeletedKey {
   readonly revision: number;
   /** The approximate time of the deletion. Only with the option `times`, and if it is known. */
   readonly time?: RevisionTime;
-  /** The key-value before the deletion. `undefined`: it was compacted, or the call had `keysOnly`. */
+  /** The key-value before the deletion. `undefined` if that version was compacted, or if the call had `keysOnly`. */
   readonly previous: KeyValue | undefined;
 }
 
@@ -54,13 +51,11 @@ export async function readDeletedKeys(
 ): Promise<DeletedKeys> {
   /** The deleted keys, ordered by their last deletion. */
   const deletions = new Map<string, DeletedKey>();
-  /**
-   * One iterator for all evictions, because a new one would have to skip the slots of all removed keys again.
-   */
-  let oldest: Iterator<string, undefined> | undefined;
+  /** Yields the keys of `deletions`, oldest first. One iterator serves all evictions, because a new iterator would have to skip the slots of all removed keys again. */
+  let oldestKeys: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;
-  let more = false;
+  let hasMore = false;
   const currentRevision =
     after > 0 && (await range(keyRange, { signal: options.signal, countOnly: true })).revision;
   const reader = read(
@@ -73,18 +68,18 @@ export async function readDeletedKeys(
     },
     {
       event: ({ revision, keyValue: { key }, previous }) => {
-        const name = binaryString(key);
-        deletions.delete(name);
-        deletions.set(name, withJson({ key, revision, previous }));
+        const binaryKey = binaryString(key);
+        deletions.delete(binaryKey);
+        deletions.set(binaryKey, withJson({ key, revision, previous }));
         lastRevision = revision;
         if (deletions.size <= limit) return;
-        oldest ??= deletions.keys();
-        deletions.delete(oldest.next().value!);
-        more = true;
+        oldestKeys ??= deletions.keys();
+        deletions.delete(oldestKeys.next().value!);
+        hasMore = true;
       },
       compacted: (revision) => {
         deletions.clear();
-        more = false;
+        hasMore = false;
         lastRevision = 0;
         compactRevision = revision;
         return Promise.resolve();
@@ -92,14 +87,14 @@ export async function readDeletedKeys(
     },
   );
   await reader.revision;
-  const deleted = [...deletions.values()].sort((a, b) => compareBytes(a.key, b.key));
+  const sortedDeletions = [...deletions.values()].sort((a, b) => compareBytes(a.key, b.key));
   const keys: DeletedKey[] = [];
-  for (let offset = 0; offset < deleted.length; offset += CONCURRENT_LOOKUPS_MAX) {
-    const batch = deleted.slice(offset, offset + CONCURRENT_LOOKUPS_MAX);
+  for (let offset = 0; offset < sortedDeletions.length; offset += CONCURRENT_LOOKUPS_MAX) {
+    const batch = sortedDeletions.slice(offset, offset + CONCURRENT_LOOKUPS_MAX);
     pushAll(keys, await filterStillDeleted(batch, range));
   }
   // Sorting is stable, so keys of one deletion keep their order.
-  return { keys: keys.sort((a, b) => b.revision - a.revision), lastRevision, compactRevision, more };
+  return { keys: keys.sort((a, b) => b.revision - a.revision), lastRevision, compactRevision, more: hasMore };
 }
 
 /**
@@ -111,7 +106,7 @@ async function filterStillDeleted(
   keys: readonly DeletedKey[],
   range: HistorySource["range"],
 ): Promise<readonly DeletedKey[]> {
-  const countKeys = async (part: KeyRange): Promise<number> => (await range(part, { countOnly: true })).count;
+  const countKeys = async (keyRange: KeyRange): Promise<number> => (await range(keyRange, { countOnly: true })).count;
   // After a range delete, one request can show that all its keys are still absent.
   if (keys.length > 1 && (await countKeys(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
     return keys;

@@ -9,9 +9,7 @@ export interface EventSpan {
 }
 
 /**
- * Yields the past events of a range in order, with their previous values. One window of the watch is in
- * memory, and the rest waits in the store for as long as the caller takes. So there is no time limit:
- * `signal` ends the read.
+ * Yields the past events of a range in order, with their previous values. Only one flow control window of the underlying watch is in memory. The remaining events stay in the store for as long as the caller takes. So there is no time limit, and only `signal` ends the read early.
  *
  * @throws {WatchCompactedError} After the events before the compaction.
  */
@@ -23,7 +21,7 @@ export async function* eventBatches(
 ): AsyncGenerator<readonly WatchEvent[], void> {
   let events: WatchEvent[] = [];
   let pendingAcks: (() => void)[] = [];
-  let wake = (): void => undefined;
+  let wakeGenerator = (): void => undefined;
   // The events of the compacted revision itself can be watched, but lack their previous values. So the watch
   // begins one revision early.
   const revisions = { first: after, last: until };
@@ -36,17 +34,17 @@ export async function* eventBatches(
       compacted: (revision) => Promise.reject(new WatchCompactedError(revision)),
       delivered: (consumed) => {
         pendingAcks.push(consumed);
-        wake();
+        wakeGenerator();
       },
     },
   );
   reader.revision.then(
-    () => wake(),
-    () => wake(),
+    () => wakeGenerator(),
+    () => wakeGenerator(),
   );
   while (!reader.isEnded || events.length > 0) {
     if (pendingAcks.length === 0 && events.length === 0)
-      await new Promise<void>((resolve) => (wake = resolve));
+      await new Promise<void>((resolve) => (wakeGenerator = resolve));
     const batch = events;
     const acks = pendingAcks;
     events = [];

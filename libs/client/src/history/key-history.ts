@@ -11,13 +11,13 @@ import type {
 import { BOOLEAN, LIMIT as ANY_LIMIT, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const HISTORY_OPTIONS = {
-  /** The most versions to return: the newest ones. Default: 1000. */
+  /** The maximum number of versions to return. The newest versions are returned. Default: 1000. */
   limit: ANY_LIMIT,
   /** Whether to add `time` to each change, if the cluster knows it. Default: false. */
   times: BOOLEAN,
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: 30,000. */
   timeoutMs: MILLISECONDS,
-  /** Ends the wait. */
+  /** Cancels the call. */
   signal: SIGNAL,
 };
 export type HistoryOptions = OptionsOf<typeof HISTORY_OPTIONS>;
@@ -25,18 +25,15 @@ export type HistoryOptions = OptionsOf<typeof HISTORY_OPTIONS>;
 /** A version of a key: a put, or a delete, whose `keyValue` has no value. */
 export type KeyVersion = Omit<WatchEvent, "previous" | "resumeRevision"> & { readonly time?: RevisionTime };
 
-/** The versions of a key that are still kept. */
+/** The versions of a key that have not been compacted. */
 export interface KeyHistory {
-  /** Newest first. */
+  /** The key's versions, newest first. */
   readonly versions: readonly KeyVersion[];
   /** The store's revision at the time of the read. The history has every change up to it. */
   readonly revision: number;
-  /**
-   * The revision up to which history was compacted, or 0. The oldest version may be the one that the key had
-   * then. Everything before is gone, and whether there was anything can't be known.
-   */
+  /** The revision up to which history was compacted, or 0. The oldest version may be the one that the key had at that revision. Earlier versions are gone, and it is unknown whether there were any. */
   readonly compactRevision: number;
-  /** True if older versions are kept, but there are more than `limit`. */
+  /** True if the store has older versions that were omitted because of `limit`. */
   readonly more: boolean;
 }
 
@@ -56,31 +53,31 @@ export async function readKeyHistory(
 ): Promise<KeyHistory> {
   const keyRange = exactly(key);
   let versions: KeyVersion[] = [];
-  let more = false;
+  let hasMore = false;
   let compactRevision = 0;
-  const add = ({ type, revision, keyValue, isNew }: KeyVersion): void => {
+  const addVersion = ({ type, revision, keyValue, isNew }: KeyVersion): void => {
     versions.push({ type, revision, keyValue, isNew });
     if (versions.length <= limit) return;
     versions.shift();
-    more = true;
+    hasMore = true;
   };
   const reader = read(
     { range: keyRange, ...options },
     {
-      event: add,
+      event: addVersion,
       // After a compaction, the history starts with the version that the key had at the compacted revision.
       compacted: async (revision, signal) => {
         versions = [];
-        more = false;
+        hasMore = false;
         compactRevision = revision;
         const { keyValues } = await range(keyRange, { revision, signal });
         for (const keyValue of keyValues) {
           const { modRevision, createRevision } = keyValue;
-          add({ type: "put", revision: modRevision, keyValue, isNew: createRevision === modRevision });
+          addVersion({ type: "put", revision: modRevision, keyValue, isNew: createRevision === modRevision });
         }
       },
     },
   );
   const revision = await reader.revision;
-  return { versions: versions.reverse(), revision, compactRevision, more };
+  return { versions: versions.reverse(), revision, compactRevision, more: hasMore };
 }

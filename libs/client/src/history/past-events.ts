@@ -34,10 +34,7 @@ export interface PastEventsReceiver {
    * @param signal Ends requests when the read ends.
    */
   readonly compacted: (revision: number, signal: AbortSignal) => Promise<void>;
-  /**
-   * Called after the events of each delivery. Further deliveries wait in the store until `consumed` is
-   * called. Default: none waits.
-   */
+  /** Called after the events of each delivery. Further deliveries wait in the store until the receiver calls `consumed`. Default: each delivery counts as consumed at once. */
   readonly delivered?: (consumed: () => void) => void;
 }
 
@@ -55,14 +52,11 @@ const PROGRESS_INTERVAL_MS = 100;
  * range from the oldest available revision up to the current one.
  */
 export class PastEventsReader implements AsyncDisposable {
-  /**
-   * Resolves after the last event, with the store's revision when the read began, or a later one up to which
-   * history was compacted.
-   */
+  /** Resolves after the last event. The value is the store's revision when the read began, or the compaction revision if that is later. */
   readonly revision: Promise<number>;
-  readonly #done = Promise.withResolvers<number>();
+  readonly #completion = Promise.withResolvers<number>();
   readonly #connection: WatchStream;
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
   readonly #timeout: Timer;
   #progressTimer: Timer | undefined;
   #watcher: WatcherNumber | undefined;
@@ -73,7 +67,7 @@ export class PastEventsReader implements AsyncDisposable {
     private readonly receiver: PastEventsReceiver,
     private readonly dependencies: PastEventsDependencies,
   ) {
-    this.revision = this.#done.promise;
+    this.revision = this.#completion.promise;
     this.#connection = newWatchConnection(dependencies, {
       needsReliableProgress: true,
       receive: (items, delivery) => {
@@ -89,13 +83,13 @@ export class PastEventsReader implements AsyncDisposable {
     this.#timeout = dependencies.clock.setTimer(options.timeoutMs ?? DEFAULT_TIMEOUT_MS, () =>
       this.#fail(new QuorateError("DEADLINE_EXCEEDED", "context deadline exceeded", "definite")),
     );
-    options.signal?.addEventListener("abort", this.#abort, { once: true });
-    if (options.signal?.aborted === true) this.#abort();
-    else void this.#begin();
+    options.signal?.addEventListener("abort", this.#onAbort, { once: true });
+    if (options.signal?.aborted === true) this.#onAbort();
+    else void this.#startReading();
   }
 
   get isEnded(): boolean {
-    return this.#ended.signal.aborted;
+    return this.#endController.signal.aborted;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -103,14 +97,14 @@ export class PastEventsReader implements AsyncDisposable {
     return Promise.resolve();
   }
 
-  readonly #abort = (): void => {
+  readonly #onAbort = (): void => {
     const cause: unknown = this.options.signal?.reason;
     this.#fail(new QuorateError("CANCELLED", "context canceled", "definite", { cause }));
   };
 
-  async #begin(): Promise<void> {
+  async #startReading(): Promise<void> {
     try {
-      const { signal } = this.#ended;
+      const { signal } = this.#endController;
       const { range, revisions } = this.options;
       this.#lastRevision =
         revisions?.last ?? (await this.dependencies.range(range, { countOnly: true, signal })).revision;
@@ -121,15 +115,15 @@ export class PastEventsReader implements AsyncDisposable {
     }
   }
 
-  #watch(from: number): void {
+  #watch(startRevision: number): void {
     if (this.isEnded) return;
-    if (from > this.#lastRevision) return this.#finish();
+    if (startRevision > this.#lastRevision) return this.#finish();
     const { range, previous = false, without } = this.options;
     const { start: key, end: rangeEnd } = this.dependencies.keys.range(range);
     const filters = { noPut: without === "puts", noDelete: without === "deletes" };
     this.#watcher = this.#connection.create(
       { range: { key, rangeEnd }, prevKv: previous, ...filters },
-      from as Revision,
+      startRevision as Revision,
     );
   }
 
@@ -142,8 +136,8 @@ export class PastEventsReader implements AsyncDisposable {
       }
       if (item.next > this.#lastRevision) this.#finish();
     } else if (item.kind === "progress") {
-      const isOwn = this.#watcher !== undefined && item.watchers.includes(this.#watcher);
-      if (isOwn && item.revision >= this.#lastRevision) this.#finish();
+      const isForThisWatcher = this.#watcher !== undefined && item.watchers.includes(this.#watcher);
+      if (isForThisWatcher && item.revision >= this.#lastRevision) this.#finish();
     } else if (item.kind === "compacted") {
       this.#watcher = undefined;
       void this.#restartAfterCompaction(item.compactRevision);
@@ -153,15 +147,15 @@ export class PastEventsReader implements AsyncDisposable {
   async #restartAfterCompaction(compactRevision: number): Promise<void> {
     this.#lastRevision = Math.max(this.#lastRevision, compactRevision);
     try {
-      await this.receiver.compacted(compactRevision, this.#ended.signal);
+      await this.receiver.compacted(compactRevision, this.#endController.signal);
     } catch (error) {
-      // OUT_OF_RANGE means another compaction. The new watcher will report its revision.
+      // OUT_OF_RANGE means that the store was compacted again. The new watcher will report the new compaction revision.
       if (!(error instanceof QuorateError && error.code === "OUT_OF_RANGE")) return this.#fail(error);
     }
     this.#watch(compactRevision + 1);
   }
 
-  /** Requests progress periodically, because a fan-out that is down or lagging doesn't respond. */
+  /** Requests a progress notification, and repeats the request periodically, because a fan-out that is down or lagging doesn't respond. */
   #requestProgress(): void {
     if (this.isEnded) return;
     if (this.#watcher !== undefined && !this.#connection.hasUnsentCommands)
@@ -172,22 +166,22 @@ export class PastEventsReader implements AsyncDisposable {
   }
 
   #finish(): void {
-    this.#done.resolve(this.#lastRevision);
+    this.#completion.resolve(this.#lastRevision);
     this.#end();
   }
 
   #fail(error: unknown): void {
-    this.#done.reject(error);
+    this.#completion.reject(error);
     this.#end();
   }
 
   #end(): void {
     if (this.isEnded) return;
-    this.#ended.abort();
+    this.#endController.abort();
     this.#connection.close();
     this.#timeout.cancel();
     this.#progressTimer?.cancel();
-    this.options.signal?.removeEventListener("abort", this.#abort);
+    this.options.signal?.removeEventListener("abort", this.#onAbort);
     this.dependencies.ended(this);
   }
 }

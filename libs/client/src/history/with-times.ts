@@ -3,9 +3,7 @@ import type { ClusterInspection } from "../admin/cluster-inspection";
 import { QuorateError } from "../errors";
 import { withJson } from "../json";
 
-/**
- * The timeout for reading the times. It allows for the second that a gateway waits for a member that hangs.
- */
+/** The timeout for reading the timestamps of revisions. A gateway may wait one second for a member that hangs, and this timeout allows for that. */
 const REVISION_TIMES_TIMEOUT_MS = 3000;
 
 /**

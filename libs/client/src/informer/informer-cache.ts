@@ -31,39 +31,37 @@ export class InformerCache<T> {
 
   put(keyValue: KeyValue): Change<T> {
     const { key, modRevision: revision } = keyValue;
-    const id = binaryString(key);
-    const before = this.#entries.get(id);
+    const binaryKey = binaryString(key);
+    const before = this.#entries.get(binaryKey);
     const after = this.#decodeEntry(keyValue);
-    this.#entries.set(id, after);
+    this.#entries.set(binaryKey, after);
     return { key, before, after, revision };
   }
 
   delete(key: Uint8Array, revision: number): Change<T> {
-    const id = binaryString(key);
-    const before = this.#entries.get(id);
-    this.#entries.delete(id);
+    const binaryKey = binaryString(key);
+    const before = this.#entries.get(binaryKey);
+    this.#entries.delete(binaryKey);
     return { key, before, after: undefined, revision };
   }
 
-  /**
-   * Called after a restore. Until the next `replace`, a key with the same revision may have another value.
-   */
+  /** Called after the store was restored from a backup. Until the next `replace`, equal revisions of a key don't imply equal values. */
   markRestored(): void {
     this.#canCompareRevisions = false;
   }
 
   /**
-   * Replaces all entries by `listed`, the whole range at `revision`.
+   * Replaces all cached entries with `listedEntries`, which holds the whole range at `revision`.
    *
    * @returns The differences: deleted keys first, then new and changed ones.
    */
-  replace(listed: ReadonlyMap<string, AnyEntry<T>>, revision: number): Change<T>[] {
+  replace(listedEntries: ReadonlyMap<string, AnyEntry<T>>, revision: number): Change<T>[] {
     const changes: Change<T>[] = [];
     for (const [id, before] of this.#entries) {
-      if (listed.has(id)) continue;
+      if (listedEntries.has(id)) continue;
       changes.push({ key: binaryStringToBytes(id), before, after: undefined, revision });
     }
-    for (const [id, after] of listed) {
+    for (const [id, after] of listedEntries) {
       const before = this.#entries.get(id);
       if (
         before?.modRevision === after.modRevision &&
@@ -72,17 +70,17 @@ export class InformerCache<T> {
         continue;
       changes.push({ key: after.key, before, after, revision: after.modRevision });
     }
-    this.#entries = new Map(listed);
+    this.#entries = new Map(listedEntries);
     this.#canCompareRevisions = true;
     return changes;
   }
 
-  /** Adds a page to `listed`, for `replace`. Unchanged values aren't decoded again. */
-  collect(keyValues: readonly KeyValue[], listed: Map<string, AnyEntry<T>>): void {
+  /** Decodes one page of a range read into `listedEntries`, which the caller later passes to `replace`. Unchanged values aren't decoded again. */
+  collect(keyValues: readonly KeyValue[], listedEntries: Map<string, AnyEntry<T>>): void {
     for (const keyValue of keyValues) {
-      const id = binaryString(keyValue.key);
-      const cached = this.#canCompareRevisions ? this.#entries.get(id) : undefined;
-      listed.set(id, cached?.modRevision === keyValue.modRevision ? cached : this.#decodeEntry(keyValue));
+      const binaryKey = binaryString(keyValue.key);
+      const cached = this.#canCompareRevisions ? this.#entries.get(binaryKey) : undefined;
+      listedEntries.set(binaryKey, cached?.modRevision === keyValue.modRevision ? cached : this.#decodeEntry(keyValue));
     }
   }
 

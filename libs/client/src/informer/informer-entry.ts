@@ -20,7 +20,7 @@ class EntryHead {
     Object.defineProperty(this, "keyText", KEY_TEXT_GETTER);
   }
 
-  /** For `JSON.stringify`. */
+  /** Returns the form of this entry that `JSON.stringify` writes. */
   toJSON(): unknown {
     return toJsonValue({ ...(this as object), keyText: undefined });
   }

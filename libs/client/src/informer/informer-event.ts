@@ -7,10 +7,7 @@ interface EventHead extends Traced {
   readonly key: Uint8Array;
   /** The key read as UTF-8. */
   readonly keyText: string;
-  /**
-   * The revision of the change. For a deletion that was found by reading the range again, it is the latest
-   * possible revision. The events of one key have rising revisions. Events of different keys may not.
-   */
+  /** The revision of the change. If a deletion was found only by reading the range again, its exact revision is unknown, and this is the latest possible one. The events of one key have increasing revisions. Events of different keys may be out of revision order. */
   readonly revision: number;
 }
 
@@ -29,7 +26,7 @@ export type InformerEvent<T> =
       readonly new: InvalidEntry;
     });
 
-/** A key before and after one or several changes, with the trace of the last one. */
+/** The state of a key before and after one or several changes, with the trace context of the last change. */
 export interface Change<T> extends Traced {
   readonly key: Uint8Array;
   readonly before: AnyEntry<T> | undefined;
@@ -37,35 +34,32 @@ export interface Change<T> extends Traced {
   readonly revision: number;
 }
 
-/**
- * Returns the events of a change: none without a difference, and two if the key was deleted and created
- * again.
- */
+/** Converts a change to informer events. Returns no event if nothing differs, and two events if the key was deleted and created again. */
 export function toInformerEvents<T>(change: Change<T>): InformerEvent<T>[] {
   return diffToEvents(change).map(withJson);
 }
 
 function diffToEvents<T>({ key, before, after, revision, traceparent }: Change<T>): InformerEvent<T>[] {
-  const head = { key, keyText: decodeUtf8(key), ...(traceparent !== undefined && { traceparent }) };
-  const old = before?.isValid === true ? before : undefined;
+  const commonFields = { key, keyText: decodeUtf8(key), ...(traceparent !== undefined && { traceparent }) };
+  const oldEntry = before?.isValid === true ? before : undefined;
   if (after === undefined) {
-    return before === undefined ? [] : [{ ...head, revision, type: "deleted", old }];
+    return before === undefined ? [] : [{ ...commonFields, revision, type: "deleted", old: oldEntry }];
   }
-  if (before === undefined) return [putEvent(undefined, after, { ...head, revision })];
+  if (before === undefined) return [putEvent(undefined, after, { ...commonFields, revision })];
   if (before === after) return [];
-  if (before.createRevision === after.createRevision) return [putEvent(old, after, { ...head, revision })];
+  if (before.createRevision === after.createRevision) return [putEvent(oldEntry, after, { ...commonFields, revision })];
   return [
-    { ...head, revision: after.createRevision - 1, type: "deleted", old },
-    putEvent(undefined, after, { ...head, revision }),
+    { ...commonFields, revision: after.createRevision - 1, type: "deleted", old: oldEntry },
+    putEvent(undefined, after, { ...commonFields, revision }),
   ];
 }
 
 function putEvent<T>(
   old: InformerEntry<T> | undefined,
   after: AnyEntry<T>,
-  head: EventHead,
+  commonFields: EventHead,
 ): InformerEvent<T> {
-  if (!after.isValid) return { ...head, type: "invalid", old, new: after };
-  if (old === undefined) return { ...head, type: "added", new: after };
-  return { ...head, type: "updated", old, new: after };
+  if (!after.isValid) return { ...commonFields, type: "invalid", old, new: after };
+  if (old === undefined) return { ...commonFields, type: "added", new: after };
+  return { ...commonFields, type: "updated", old, new: after };
 }

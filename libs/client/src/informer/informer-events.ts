@@ -4,7 +4,7 @@ import { toInformerEvents, type Change, type InformerEvent } from "./informer-ev
 import { EventReader } from "../calls/event-reader";
 
 export interface InformerEventsOptions {
-  /** The most changes that are buffered individually. Beyond that, changes of the same key are coalesced. */
+  /** The maximum number of changes that are buffered individually. Beyond that, changes of the same key are coalesced. */
   readonly pendingMax: number;
 }
 
@@ -19,8 +19,8 @@ export class InformerEvents<T>
   implements AsyncIterable<InformerEvent<T>>, AsyncIterator<InformerEvent<T>, undefined>, AsyncDisposable
 {
   readonly #changes = new Deque<Change<T>>();
-  readonly #coalesced = new Map<string, Change<T>>();
-  /** The remaining events of the last change taken. */
+  readonly #coalescedChanges = new Map<string, Change<T>>();
+  /** The events that the listener hasn't read yet, from the change that was last taken from the buffer. */
   readonly #events = new Deque<InformerEvent<T>>();
   readonly #reader = new EventReader<InformerEvent<T>>(() => this.#nextEvent());
 
@@ -42,19 +42,16 @@ export class InformerEvents<T>
     return this.#reader.next();
   }
 
-  /**
-   * Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the
-   * events end. If the handler throws, they end.
-   */
+  /** Calls `handler` for each event in turn, in the trace context of the write that caused the event. Resolves when the events end. If the handler throws, the iteration ends. */
   forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
-  forEach(handler: (event: InformerEvent<T>) => unknown, extra?: unknown): Promise<void> {
-    return forEachInTrace(this, handler, extra);
+  forEach(handler: (event: InformerEvent<T>) => unknown, unexpectedOptions?: unknown): Promise<void> {
+    return forEachInTrace(this, handler, unexpectedOptions);
   }
 
   /** Ends the events. `for await` calls it when the loop exits. */
   return(): Promise<IteratorResult<InformerEvent<T>, undefined>> {
     this.#changes.drain();
-    this.#coalesced.clear();
+    this.#coalescedChanges.clear();
     this.#events.drain();
     this.finish(undefined);
     return Promise.resolve({ done: true, value: undefined });
@@ -64,16 +61,16 @@ export class InformerEvents<T>
     await this.return();
   }
 
-  /** Adds a change. Only for the informer. */
+  /** Buffers a change for this listener. Only the informer may call this method. */
   push(change: Change<T>): void {
     if (this.#reader.isEnded) return;
-    const isBehind = this.#coalesced.size > 0 || this.#changes.size >= this.options.pendingMax;
+    const isBehind = this.#coalescedChanges.size > 0 || this.#changes.size >= this.options.pendingMax;
     if (isBehind) this.#coalesce(change);
     else this.#changes.push(change);
     this.#reader.wake();
   }
 
-  /** Ends the events after the waiting ones. Only for the informer. Idempotent. */
+  /** Ends the iteration once the buffered events have been read. Only the informer may call this method. Idempotent. */
   finish(error: Error | undefined): void {
     if (this.#reader.isEnded) return;
     this.#reader.end(error);
@@ -81,11 +78,11 @@ export class InformerEvents<T>
   }
 
   #coalesce(change: Change<T>): void {
-    const id = binaryString(change.key);
-    const before = (this.#coalesced.get(id) ?? change).before;
+    const binaryKey = binaryString(change.key);
+    const before = (this.#coalescedChanges.get(binaryKey) ?? change).before;
     // The key was created and deleted before the listener saw it, so there is no change.
-    if (before === undefined && change.after === undefined) this.#coalesced.delete(id);
-    else this.#coalesced.set(id, { ...change, before });
+    if (before === undefined && change.after === undefined) this.#coalescedChanges.delete(binaryKey);
+    else this.#coalescedChanges.set(binaryKey, { ...change, before });
   }
 
   #nextEvent(): InformerEvent<T> | undefined {
@@ -98,8 +95,8 @@ export class InformerEvents<T>
   }
 
   #shiftCoalesced(): Change<T> | undefined {
-    for (const [id, change] of this.#coalesced) {
-      this.#coalesced.delete(id);
+    for (const [id, change] of this.#coalescedChanges) {
+      this.#coalescedChanges.delete(id);
       return change;
     }
     return undefined;

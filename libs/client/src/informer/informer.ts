@@ -37,14 +37,11 @@ const DECODE_OPTION = {
 
 export const INFORMER_OPTIONS = {
   decode: required(DECODE_OPTION),
-  /** The page size for reading the range, in keys. Default: 500. It is halved after a timeout, down to 16. */
+  /** The page size for reading the range, in keys. Default: 500. The page size is halved after each timeout, down to 16. */
   pageKeys: POSITIVE_INTEGER,
-  /** The most keys to cache. More end the informer with {@link InformerFullError}. Default: 1,000,000. */
+  /** The maximum number of keys to cache. If the range has more, the informer ends with {@link InformerFullError}. Default: 1,000,000. */
   keysMax: POSITIVE_INTEGER,
-  /**
-   * The most changes that are buffered individually for a listener. Beyond that, changes of the same key are
-   * coalesced. Default: 10,000.
-   */
+  /** The maximum number of changes that are buffered individually for a listener. Beyond that, changes of the same key are coalesced. Default: 10,000. */
   pendingMax: POSITIVE_INTEGER,
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
@@ -102,20 +99,20 @@ export class Informer<T> implements AsyncDisposable {
   /** Resolves when the range was read for the first time. Rejects if the informer ends before. */
   readonly synced: Promise<void>;
   readonly #synced = Promise.withResolvers<void>();
-  readonly #watched: KeyRange;
+  readonly #watchedRange: KeyRange;
   readonly #cache: InformerCache<T>;
   #connection: WatchStream;
-  readonly #waiters = new RevisionWaiters();
+  readonly #revisionWaiters = new RevisionWaiters();
   readonly #listeners = new Set<InformerEvents<T>>();
-  readonly #closing = new AbortController();
+  readonly #closeController = new AbortController();
   #watcher: WatcherNumber | undefined;
   /** The events of a revision that has not fully arrived yet. */
   #pendingEvents: Uint8Array[] = [];
-  /** The traces of those events. */
+  /** The trace contexts of the pending events. */
   #traces: RevisionTraces | undefined;
   #revision = 0;
-  /** Counts the restores of the store. The result of a list that started before a restore is discarded. */
-  #restores = 0;
+  /** Counts how often the store was restored from a backup. If a read of the range started before a restore, its result is discarded. */
+  #restoreCount = 0;
   #progressTimer: Timer | undefined;
   /** The error that ended the informer, if it wasn't closed. */
   #failure: Error | undefined;
@@ -131,26 +128,26 @@ export class Informer<T> implements AsyncDisposable {
     try {
       dependencies.mustBeOpen();
       INFORMER_CALL.check(options);
-      this.#watched = toKeyRange(watched);
+      this.#watchedRange = toKeyRange(watched);
       this.#connection = this.#connect();
     } catch (error) {
-      // Like every other failure, this one is thrown where the caller awaits the informer.
-      this.#watched = everyKey();
+      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits the informer.
+      this.#watchedRange = everyKey();
       this.#connection = NO_STREAM;
       this.#finish(error as Error);
       return;
     }
-    options.signal?.addEventListener("abort", this.#abort, { once: true });
-    if (options.signal?.aborted === true) this.#abort();
+    options.signal?.addEventListener("abort", this.#onAbort, { once: true });
+    if (options.signal?.aborted === true) this.#onAbort();
     else void this.#list();
   }
 
   /** True after the informer has ended. */
   get isEnded(): boolean {
-    return this.#closing.signal.aborted;
+    return this.#closeController.signal.aborted;
   }
 
-  /** The revision of the cached state. 0 until the range was read, also after a restore. */
+  /** The revision of the cached state. The revision is 0 until the range has been read, and again after a restore until the range has been read again. */
   get revision(): number {
     return this.#revision;
   }
@@ -186,8 +183,8 @@ export class Informer<T> implements AsyncDisposable {
    * listeners.
    */
   events(): InformerEvents<T>;
-  events(extra?: unknown): InformerEvents<T> {
-    checkEventsOptions(extra);
+  events(unexpectedOptions?: unknown): InformerEvents<T> {
+    checkEventsOptions(unexpectedOptions);
     const listener = new InformerEvents<T>(
       { pendingMax: this.options.pendingMax ?? DEFAULT_PENDING_MAX },
       { ended: (events) => void this.#listeners.delete(events) },
@@ -201,9 +198,7 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   /**
-   * Waits until the cache includes `revision`, such as that of a write just made. The write may be to any
-   * key. It takes about as long as an event. Only `signal` and `timeoutMs` limit the time, also for a
-   * revision that doesn't exist yet.
+   * Waits until the cache includes `revision`, such as the revision of a write just made. The write may be to any key. The wait takes about as long as the delivery of an event. Only `signal` and `timeoutMs` limit the wait, even for a revision that doesn't exist yet.
    *
    * @throws The signal's reason, or the error that ended the informer.
    */
@@ -214,7 +209,7 @@ export class Informer<T> implements AsyncDisposable {
     if (revision <= this.#revision) return;
     if (this.isEnded) throw closedError();
     return withDeadline(options, this.dependencies, (signal) => {
-      const waiting = this.#waiters.wait(revision, signal);
+      const waiting = this.#revisionWaiters.wait(revision, signal);
       if (this.#progressTimer === undefined) this.#requestProgress();
       return waiting;
     });
@@ -230,7 +225,7 @@ export class Informer<T> implements AsyncDisposable {
     return this.close();
   }
 
-  readonly #abort = (): void => void this.close();
+  readonly #onAbort = (): void => void this.close();
 
   /** The cache, for reads. Throws if the informer has failed, because the cache is then stale. */
   get #checkedCache(): InformerCache<T> {
@@ -247,7 +242,7 @@ export class Informer<T> implements AsyncDisposable {
       receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
       failed: (error) => this.#finish(error),
       restored: () => {
-        this.#restores += 1;
+        this.#restoreCount += 1;
         this.#revision = 0;
         this.#cache.markRestored();
         this.#connection = this.#connect();
@@ -263,38 +258,38 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   async #list(): Promise<void> {
-    const restores = this.#restores;
+    const restoreCountAtStart = this.#restoreCount;
     const { pageKeys = DEFAULT_PAGE_KEYS } = this.options;
     const { clock } = this.dependencies;
-    const { signal } = this.#closing;
+    const { signal } = this.#closeController;
     try {
-      await listWithRetries((keys) => this.#listOnce(keys, restores), { pageKeys, clock, signal });
+      await listWithRetries((keys) => this.#listOnce(keys, restoreCountAtStart), { pageKeys, clock, signal });
     } catch (error) {
       this.#finish(error as Error);
     }
   }
 
-  async #listOnce(pageKeys: number, restores: number): Promise<void> {
-    const { signal } = this.#closing;
+  async #listOnce(pageKeys: number, restoreCountAtStart: number): Promise<void> {
+    const { signal } = this.#closeController;
     const keysMax = this.#keysMax;
-    const listed = new Map<string, AnyEntry<T>>();
+    const listedEntries = new Map<string, AnyEntry<T>>();
     let revision = 0;
-    for await (const page of rangePages(this.#watched, { pageKeys, signal }, this.dependencies.range)) {
+    for await (const page of rangePages(this.#watchedRange, { pageKeys, signal }, this.dependencies.range)) {
       ({ revision } = page);
-      this.#cache.collect(page.keyValues, listed);
-      if (listed.size > keysMax) throw new InformerFullError(keysMax);
+      this.#cache.collect(page.keyValues, listedEntries);
+      if (listedEntries.size > keysMax) throw new InformerFullError(keysMax);
     }
-    if (this.isEnded || restores !== this.#restores) return;
-    this.#notify(this.#cache.replace(listed, revision));
+    if (this.isEnded || restoreCountAtStart !== this.#restoreCount) return;
+    this.#notify(this.#cache.replace(listedEntries, revision));
     this.#watch((revision + 1) as Revision);
     this.#advanceRevision(revision);
     this.#synced.resolve();
   }
 
-  #watch(next: Revision): void {
-    const { start: key, end: rangeEnd } = this.dependencies.keys.range(this.#watched);
+  #watch(startRevision: Revision): void {
+    const { start: key, end: rangeEnd } = this.dependencies.keys.range(this.#watchedRange);
     const spec = { range: { key, rangeEnd }, prevKv: false, noPut: false, noDelete: false };
-    this.#watcher = this.#connection.create(spec, next);
+    this.#watcher = this.#connection.create(spec, startRevision);
   }
 
   #receive(items: readonly WatchItem[], delivery: number, traces: RevisionTraces | undefined): void {
@@ -339,34 +334,35 @@ export class Informer<T> implements AsyncDisposable {
   #advanceRevision(revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
-    this.#waiters.resolveUpTo(revision);
+    this.#revisionWaiters.resolveUpTo(revision);
   }
 
-  /**
-   * Requests progress periodically while a caller waits, because a fan-out that is down or lagging doesn't
-   * respond.
-   */
+  /** Requests progress notifications while a caller waits for a revision. The request is repeated periodically, because a fan-out that is down or lagging doesn't respond. */
   #requestProgress(): void {
     this.#progressTimer = undefined;
-    if (this.#waiters.size === 0 || this.isEnded) return;
-    const isPending = this.#connection.hasUnsentCommands;
-    if (this.#watcher !== undefined && !isPending) this.#connection.progress([this.#watcher]);
+    if (this.#revisionWaiters.size === 0 || this.isEnded) return;
+    const hasUnsentCommands = this.#connection.hasUnsentCommands;
+    if (this.#watcher !== undefined && !hasUnsentCommands) this.#connection.progress([this.#watcher]);
     this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () =>
       this.#requestProgress(),
     );
   }
 
-  /** @param failure `undefined` if the caller closed the informer. */
+  /**
+   * Ends the informer.
+   *
+   * @param failure `undefined` if the caller closed the informer.
+   */
   #finish(failure: Error | undefined): void {
     if (this.isEnded) return;
     this.#failure = failure;
     const reason = failure ?? closedError();
-    this.#closing.abort(reason);
+    this.#closeController.abort(reason);
     this.#connection.close();
     this.#progressTimer?.cancel();
-    this.options?.signal?.removeEventListener?.("abort", this.#abort);
+    this.options?.signal?.removeEventListener?.("abort", this.#onAbort);
     this.#synced.reject(reason);
-    this.#waiters.rejectAll(reason);
+    this.#revisionWaiters.rejectAll(reason);
     for (const listener of [...this.#listeners]) listener.finish(failure);
     this.dependencies.ended(this);
   }

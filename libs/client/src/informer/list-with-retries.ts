@@ -11,7 +11,7 @@ export interface ListRetryOptions {
   readonly signal: AbortSignal;
 }
 
-/** The smallest page. A page of large values may be too much for the timeout or for one message. */
+/** The minimum page size. The page size is reduced because a page of large values may take longer than the timeout, or exceed the size of one message. */
 const PAGE_KEYS_MIN = 16;
 
 /** The error codes that a retry would get again. */
@@ -24,10 +24,9 @@ const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorC
 ]);
 
 /**
- * Repeats `list` with growing delays until it succeeds, also during a long outage or after a compaction
- * between two pages.
+ * Repeats `list` with growing delays until it succeeds. The retries continue through a long outage, and after a compaction between two pages.
  *
- * @throws The error of `list` if another attempt would have it too. CANCELLED if the signal is aborted.
+ * @throws The error of `list` if it is not retryable. CANCELLED if the signal is aborted.
  */
 export async function listWithRetries(
   list: (pageKeys: number) => Promise<void>,

@@ -12,18 +12,18 @@ export class RevisionWaiters {
     return this.#waiters.size;
   }
 
-  /** Rejects with the signal's reason or the error passed to `rejectAll`. */
+  /** Resolves when `revision` is reached. Rejects with the signal's reason, or with the error passed to `rejectAll`. */
   wait(revision: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      const cleanUpAnd = (settle: () => void): void => {
+      const cleanUpAndSettle = (settle: () => void): void => {
         this.#waiters.delete(waiter);
         signal?.removeEventListener("abort", abort);
         settle();
       };
       const waiter: Waiter = {
         revision,
-        resolve: () => cleanUpAnd(resolve),
-        reject: (error) => cleanUpAnd(() => reject(error as Error)),
+        resolve: () => cleanUpAndSettle(resolve),
+        reject: (error) => cleanUpAndSettle(() => reject(error as Error)),
       };
       const abort = (): void => waiter.reject(signal?.reason);
       this.#waiters.add(waiter);

@@ -1,7 +1,4 @@
-/**
- * Conditional writes of one key or range, which depend on a revision, a guard or the key's lease. Each is
- * sent as a transaction.
- */
+/** The conditions of a write to one key or range: an expected revision, and a guard (such as that a lock is still held). A conditional write is sent as a transaction. */
 import { decodeUtf8 } from "@quorate/base";
 import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
@@ -17,18 +14,18 @@ export interface WriteConditions {
   readonly key: Bytes;
   /** The revision that the key's last change must have. 0: the key must not exist. Default: any. */
   readonly revision?: number | undefined;
-  /** The guard, as `absoluteGuard` returns it. */
+  /** A further condition, such as that a lock is still held. Its key must include the namespace prefix, as `absoluteGuard` returns it. */
   readonly guard?: Condition | undefined;
   /** The name of the operation, for error messages. */
   readonly verb: "put" | "create" | "update" | "delete";
 }
 
-interface Client {
+interface TransactionClient {
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
-/** The most characters of a key that an error message shows. */
-const KEY_CHARACTERS_MAX = 200;
+/** The maximum number of characters of a key that an error message shows. */
+const SHOWN_KEY_CHARACTERS_MAX = 200;
 
 /**
  * Deletes a key or range if the conditions hold.
@@ -40,45 +37,44 @@ const KEY_CHARACTERS_MAX = 200;
 export async function deleteIf(
   conditions: WriteConditions & { readonly write: Operation },
   options: CallOptions,
-  client: Client,
+  client: TransactionClient,
 ): Promise<DeleteResult> {
   return (await tryConditionalWrite(conditions, options, client)) as DeleteResult;
 }
 
 /**
- * Puts a key if the conditions hold. It throws the same errors as {@link deleteIf}.
+ * Puts a key if the conditions hold.
  *
- * @throws As {@link deleteIf} does.
+ * @throws The same errors as {@link deleteIf}.
  */
 export async function putIf(
   conditions: WriteConditions,
-  givenValue: Bytes,
+  callerValue: Bytes,
   options: PutOptions & TimeToLiveOptions & CallOptions & OrderOptions,
-  { client, expiring }: { readonly client: Client; readonly expiring: Pick<ExpiringLeases, "write"> },
+  { client, expiring: expiringLeases }: { readonly client: TransactionClient; readonly expiring: Pick<ExpiringLeases, "write"> },
 ): Promise<PutResult> {
   const { ttlSeconds, keepTtl, lease, previous, ignoreValue, ignoreLease, ...callOptions } = options;
   if (ttlSeconds !== undefined) rejectLeaseWithTtl(lease);
   const key = copyIfBytes(conditions.key);
-  const value = copyIfBytes(givenValue);
-  const put = (leaseOptions: PutOptions, hasLease: boolean | undefined, call: CallOptions = callOptions) => {
+  const value = copyIfBytes(callerValue);
+  const put = (leaseOptions: PutOptions, hasLease: boolean | undefined, attemptOptions: CallOptions = callOptions) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leaseOptions });
-    return tryConditionalWrite({ ...conditions, key, write, hasLease }, call, client) as Promise<
+    return tryConditionalWrite({ ...conditions, key, write, hasLease }, attemptOptions, client) as Promise<
       PutResult | undefined
     >;
   };
   const putWithRequestedLease = (hasLease?: false): Promise<PutResult | undefined> =>
     ttlSeconds === undefined
       ? put({ lease, ignoreLease }, hasLease)
-      : expiring.write({ ...callOptions, lease, ttlSeconds }, ({ lease: shared, ...call }) =>
-          put({ lease: shared, ignoreLease }, hasLease, call),
+      : expiringLeases.write({ ...callOptions, lease, ttlSeconds }, ({ lease: sharedLease, ...attemptOptions }) =>
+          put({ lease: sharedLease, ignoreLease }, hasLease, attemptOptions),
         );
   // The expected revision shows whether the key exists, so `ignoreLease` is safe: an existing key keeps its
   // lease, or its lack of one.
   if (conditions.revision !== undefined && ttlSeconds === undefined && lease === undefined)
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
-  // Try the two cases in separate transactions, because one with both branches would carry the value twice.
-  // Another client may attach a lease in between, hence the loop.
+  // The key either has a lease, which it keeps, or has none and gets the requested lease. Try the two cases in separate transactions, because a transaction with both branches would carry the value twice. The loop is needed because another client may attach a lease between the two transactions.
   options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));
@@ -87,14 +83,14 @@ export async function putIf(
 }
 
 /**
- * Sends the write as one transaction. Returns `undefined` if only the condition `hasLease` failed.
+ * Sends the write and its conditions as one transaction.
  *
- * @returns `undefined` if only `hasLease` was wrong.
+ * @returns The result of the write, or `undefined` if only the condition `hasLease` failed.
  */
 async function tryConditionalWrite(
   request: WriteConditions & { readonly write: Operation; readonly hasLease?: boolean | undefined },
   options: CallOptions,
-  client: Client,
+  client: TransactionClient,
 ): Promise<OperationResult | undefined> {
   const { revision, guard, write, verb, hasLease } = request;
   const key = toBytes(copyIfBytes(request.key), "key");
@@ -106,7 +102,7 @@ async function tryConditionalWrite(
     .txn()
     .if(...keyConditions, ...(guard === undefined ? [] : [guard]))
     .then(write)
-    // A user may be allowed to write a key, and not to read it.
+    // Read the key only if a condition needs it, because a user may be allowed to write a key but not to read it.
     .else(...(keyConditions.length === 0 ? [] : [operation.get(key, { keysOnly: true })]))
     .commit(options);
   const [result] = results;
@@ -120,16 +116,16 @@ async function tryConditionalWrite(
   // Report a failed guard in preference to a conflict: a client that has lost its lock must stop, not read
   // again and retry.
   if (guard !== undefined) await checkGuard(guard, options, client);
-  const name = JSON.stringify(decodeUtf8(key).slice(0, KEY_CHARACTERS_MAX));
+  const quotedKey = JSON.stringify(decodeUtf8(key).slice(0, SHOWN_KEY_CHARACTERS_MAX));
   if (verb === "create")
     throw new KeyConflictError(
       "ALREADY_EXISTS",
-      `Cannot create ${name}: the key exists`,
+      `Cannot create ${quotedKey}: the key exists`,
       key,
       actualRevision,
     );
-  const state =
+  const keyStateText =
     actualRevision === 0 ? "the key doesn't exist" : `its last change has revision ${actualRevision}`;
-  const message = `Cannot ${verb} ${name}: ${state}, and not ${revision} as expected. Read it again`;
+  const message = `Cannot ${verb} ${quotedKey}: ${keyStateText}, and not ${revision} as expected. Read it again`;
   throw new KeyConflictError("ABORTED", message, key, actualRevision);
 }

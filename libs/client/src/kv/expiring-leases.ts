@@ -7,16 +7,9 @@ import { untilAborted, withDeadline } from "../calls/abort";
 import { BOOLEAN, SECONDS, type OptionsOf } from "../calls/options";
 
 export const TTL_OPTIONS = {
-  /**
-   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to
-   * whole seconds, but at most a minute longer. This needs no lease, so `lease` must not be given.
-   */
+  /** Deletes the key after this time, unless the key is written again. The key may live a tenth longer, rounded up to whole seconds, but at most a minute longer. The library provides the lease, so `lease` must not be given. */
   ttlSeconds: SECONDS,
-  /**
-   * A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is
-   * then for a key without one. Default: true for `update`, and for a key that the function of `transact` has
-   * read, unless `ttlSeconds` or `lease` is given.
-   */
+  /** If true, a key that already has a TTL or a lease keeps it, and so expires at its original time. `ttlSeconds` or `lease` then applies only if the key has neither. Default: true for `update`, and for a key that the function of `transact` has read, unless `ttlSeconds` or `lease` is given. */
   keepTtl: BOOLEAN,
 };
 export type TimeToLiveOptions = OptionsOf<typeof TTL_OPTIONS>;
@@ -24,26 +17,28 @@ export type TimeToLiveOptions = OptionsOf<typeof TTL_OPTIONS>;
 type LeaseOption = { readonly lease?: bigint | undefined };
 type WriteOptions = { readonly ttlSeconds: number } & LeaseOption & CallOptions;
 
-/** @throws {QuorateError} INVALID_ARGUMENT: a key with a TTL is to have a lease too. */
+/**
+ * Rejects a lease that was given together with a TTL.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
+ */
 export function rejectLeaseWithTtl(lease: bigint | undefined): void {
   // A key-value without a lease has the lease 0.
   if ((lease ?? 0n) !== 0n) throw invalidArgument("Give either lease or ttlSeconds, not both");
 }
 
-/** Whether a write that has read the key keeps its TTL. */
+/** Returns whether a read-modify-write (`update` or `transact`) keeps the key's existing TTL. */
 export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & LeaseOption): boolean {
   return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
 }
 
-/**
- * The upper 32 bits of the id of a shared lease: "QTTL" in ASCII. One in two billion random ids from the
- * cluster has them too.
- */
+/** The upper 32 bits of the id of every lease that keys with `ttlSeconds` share: "QTTL" in ASCII. A random id from the cluster has the same bits with a chance of one in two billion. */
 const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
 /**
- * @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL
- *   expire.
+ * Rejects the renewal or revocation of a lease that keys with `ttlSeconds` share, because the call would also change when the other keys expire.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
  */
 export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   if (id >> 32n !== SHARED_LEASE_ID_PREFIX) return;
@@ -53,10 +48,7 @@ export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   );
 }
 
-/**
- * Returns whether a put may have failed because of its shared lease. The lease may be gone, because it was
- * revoked or this process was suspended. Or it has a key that the user may no longer write.
- */
+/** Returns whether a put may have failed because of the lease that it shares with other keys. The lease may be gone, because it was revoked or this process was suspended. Or the lease is attached to a key that the user may no longer write. */
 export function mayBeDueToLease(error: unknown): boolean {
   return (
     (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
@@ -70,23 +62,19 @@ interface SharedLease {
   keyCount: number;
 }
 
-/**
- * The most keys per shared lease. The cluster deletes all keys of a lease at once, so there must not be too
- * many.
- */
+/** The maximum number of keys per shared lease. The number is limited because the cluster deletes all keys of a lease at once. */
 const LEASE_KEYS_MAX = 1000;
-const JOIN_SECONDS_MAX = 60;
+/** The longest time for which new keys are attached to the same shared lease. */
+const ATTACH_WINDOW_SECONDS_MAX = 60;
 
 /**
- * Leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share
- * one, as in Kubernetes, so a busy client needs a few leases instead of one for each write.
+ * Provides leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share a lease, as in Kubernetes. So a busy client needs only a few leases, and not one for each write.
  *
- * Nobody renews these leases. So each one ends by itself, also if the client dies, the write fails, or its
- * keys are deleted.
+ * Nobody renews these leases. So each lease expires by itself, even if the client dies, the write fails, or the keys are deleted.
  */
 export class ExpiringLeases {
-  /** The lease that new keys join, by its TTL. */
-  readonly #current = new Map<number, SharedLease>();
+  /** For each TTL in seconds, the lease to which new keys are attached. */
+  readonly #currentLeaseByTtl = new Map<number, SharedLease>();
 
   constructor(
     private readonly grant: (ttlSeconds: number, id: bigint) => Promise<LeaseGrant>,
@@ -96,7 +84,7 @@ export class ExpiringLeases {
   ) {}
 
   /**
-   * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both.
+   * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both the lease grant and the write.
    *
    * @throws {QuorateError} The error of `write`. If there is no lease, nothing was written, and the outcome
    *   is definite.
@@ -125,23 +113,23 @@ export class ExpiringLeases {
 
   /** Called when the cluster doesn't know the lease for this TTL. */
   forget(ttlSeconds: number): void {
-    this.#current.delete(Math.ceil(ttlSeconds));
+    this.#currentLeaseByTtl.delete(Math.ceil(ttlSeconds));
   }
 
   /** Returns a lease for one key that is written now. */
   leaseFor(seconds: number): Promise<bigint> {
     const ttlSeconds = Math.ceil(seconds);
-    const current = this.#current.get(ttlSeconds);
-    if (current !== undefined && this.clock.now() <= current.joinUntil && current.keyCount < LEASE_KEYS_MAX) {
-      current.keyCount += 1;
-      return current.id;
+    const currentLease = this.#currentLeaseByTtl.get(ttlSeconds);
+    if (currentLease !== undefined && this.clock.now() <= currentLease.joinUntil && currentLease.keyCount < LEASE_KEYS_MAX) {
+      currentLease.keyCount += 1;
+      return currentLease.id;
     }
-    const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
-    const id = this.#grantSharedLease(ttlSeconds + joinSeconds).then(
+    const attachWindowSeconds = Math.min(ATTACH_WINDOW_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
+    const id = this.#grantSharedLease(ttlSeconds + attachWindowSeconds).then(
       (granted) => granted.id,
       (error: unknown) => {
-        if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
-        // A lease without keys changes nothing for the caller.
+        if (this.#currentLeaseByTtl.get(ttlSeconds)?.id === id) this.#currentLeaseByTtl.delete(ttlSeconds);
+        // Even if the lease was granted, no key was written. So the caller's outcome is definite.
         if (!(error instanceof QuorateError)) throw error;
         throw new QuorateError(error.code, error.message, "definite", {
           cause: error,
@@ -149,7 +137,7 @@ export class ExpiringLeases {
         });
       },
     );
-    this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keyCount: 1 });
+    this.#currentLeaseByTtl.set(ttlSeconds, { id, joinUntil: this.clock.now() + attachWindowSeconds * 1000, keyCount: 1 });
     return id;
   }
 

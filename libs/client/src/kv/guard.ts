@@ -7,7 +7,7 @@ import type { KeySpace } from "./key-space";
 import { operation, type Condition, type TransactionBuilder, type TransactionPlan } from "./transaction";
 import { option, type Option, type OptionsOf } from "../calls/options";
 
-const GUARD: Option<Condition> = {
+const GUARD_OPTION: Option<Condition> = {
   ...option(
     "a condition, such as lock.guard",
     (value) => (value as Partial<Condition> | null)?.message?.key != null,
@@ -21,7 +21,7 @@ export const GUARD_OPTIONS = {
    * The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects
    * with a {@link GuardError}. `undefined` is refused.
    */
-  guard: GUARD,
+  guard: GUARD_OPTION,
 };
 export type GuardOptions = OptionsOf<typeof GUARD_OPTIONS>;
 
@@ -34,29 +34,27 @@ export class GuardError extends QuorateError {
   }
 }
 
-/**
- * The namespace of each guard. A lock or a job may belong to another namespace than the write that it guards.
- */
+/** Maps each guard condition to the namespace of its key. A lock or a job may belong to another namespace than the write that it guards. */
 const GUARD_NAMESPACES = new WeakMap<Condition, KeySpace>();
 
 /** Records the namespace to which the key of a guard belongs, and returns the guard. */
-export function bindGuardToNamespace(keys: KeySpace | undefined, guard: Condition): Condition {
-  if (keys !== undefined) GUARD_NAMESPACES.set(guard, keys);
+export function bindGuardToNamespace(keySpace: KeySpace | undefined, guard: Condition): Condition {
+  if (keySpace !== undefined) GUARD_NAMESPACES.set(guard, keySpace);
   return guard;
 }
 
 /**
  * Returns the guard with its full key, including the namespace prefix.
  *
- * @param keys The namespace to use for a condition that the application built itself.
+ * @param keySpace The namespace to use for a condition that the application built itself.
  */
-export function absoluteGuard(guard: Condition | undefined, keys: KeySpace): Condition | undefined {
+export function absoluteGuard(guard: Condition | undefined, keySpace: KeySpace): Condition | undefined {
   if (guard === undefined) return undefined;
   if (guard.isOutsideNamespace === true) return guard;
-  return { message: (GUARD_NAMESPACES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
+  return { message: (GUARD_NAMESPACES.get(guard) ?? keySpace).request(guard.message), isOutsideNamespace: true };
 }
 
-/** Resolves each guard of a lock or job among a transaction's conditions in the guard's own namespace. */
+/** Adds namespace prefixes to those conditions of a transaction that are guards of a lock or job. Each guard gets the prefix of its own namespace. */
 export function withAbsoluteGuards(plan: TransactionPlan): TransactionPlan {
   if (!plan.conditions.some((condition) => GUARD_NAMESPACES.has(condition))) return plan;
   const conditions = plan.conditions.map((condition) =>

@@ -16,7 +16,7 @@ interface KeyFields {
 type WireKeyValue = mvccpb.KeyValue.$Properties;
 
 /** The fields of responses and events that hold key-values. */
-interface Answer {
+interface MessageWithKeyValues {
   readonly kv?: WireKeyValue | null;
   readonly kvs?: readonly WireKeyValue[] | null;
   readonly prevKv?: WireKeyValue | null;
@@ -35,10 +35,10 @@ interface Answer {
 export class KeySpace {
   /** All keys of the cluster. */
   static readonly whole = new KeySpace(new Uint8Array(0));
-  readonly #end: Uint8Array;
+  readonly #prefixEnd: Uint8Array;
 
   private constructor(readonly prefix: Uint8Array) {
-    this.#end = keysAfter(prefix).end!;
+    this.#prefixEnd = keysAfter(prefix).end!;
   }
 
   /**
@@ -46,18 +46,18 @@ export class KeySpace {
    *
    * @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours.
    */
-  within(part: Bytes): KeySpace {
-    // Bytes may be an id of a fixed length, which needs no separator.
-    if (typeof part === "string" && /[\p{L}\p{M}\p{N}]$/u.test(part)) {
-      const quoted = JSON.stringify(part);
-      const neighbour = JSON.stringify(`${part}0`);
-      const suggestion = JSON.stringify(`${part}/`);
+  within(nestedPrefix: Bytes): KeySpace {
+    // Only strings are checked, because a prefix of bytes may be an id of a fixed length, which needs no separator.
+    if (typeof nestedPrefix === "string" && /[\p{L}\p{M}\p{N}]$/u.test(nestedPrefix)) {
+      const quoted = JSON.stringify(nestedPrefix);
+      const neighbour = JSON.stringify(`${nestedPrefix}0`);
+      const suggestion = JSON.stringify(`${nestedPrefix}/`);
       throw invalidArgument(
         `The prefix ${quoted} would also hold the keys of ${neighbour}. End it with a separator, as in ${suggestion}. For keys that are stored without one, give Buffer.from(${quoted})`,
       );
     }
-    const added = toBytes(part, "prefix");
-    if (added.length > 0) return new KeySpace(concatBytes([this.prefix, added]));
+    const addedPrefix = toBytes(nestedPrefix, "prefix");
+    if (addedPrefix.length > 0) return new KeySpace(concatBytes([this.prefix, addedPrefix]));
     throw invalidArgument("Cannot make a namespace of an empty prefix: it would hold every key");
   }
 
@@ -81,9 +81,9 @@ export class KeySpace {
       const key = this.ownKey(start);
       return key && { start: key };
     }
-    const first = compareBytes(start, this.prefix) <= 0 ? Uint8Array.of(0) : this.ownKey(start);
-    if (first === undefined || (!isUnbounded(end) && compareBytes(end, this.prefix) <= 0)) return undefined;
-    return { start: first, end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0) };
+    const relativeStart = compareBytes(start, this.prefix) <= 0 ? Uint8Array.of(0) : this.ownKey(start);
+    if (relativeStart === undefined || (!isUnbounded(end) && compareBytes(end, this.prefix) <= 0)) return undefined;
+    return { start: relativeStart, end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0) };
   }
 
   /** Removes the prefix from an absolute key. Returns `undefined` if the key lies outside this namespace. */
@@ -102,10 +102,10 @@ export class KeySpace {
     return rangeEnd == null ? prefixed : { ...prefixed, rangeEnd: this.#prefixRangeEnd(rangeEnd) };
   }
 
-  /** Adds the prefix to all keys of a transaction, except for those outside of namespaces. */
+  /** Adds the prefix to all keys of a transaction, except for keys that are marked as absolute (`isOutsideNamespace`). */
   plan(plan: TransactionPlan): TransactionPlan {
     if (this.prefix.length === 0) return plan;
-    const operations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>
+    const prefixOperations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>
       steps.map((step) =>
         step.isOutsideNamespace === true ? step : { ...step, message: this.#prefixOperation(step.message) },
       );
@@ -115,23 +115,23 @@ export class KeySpace {
           ? condition
           : { ...condition, message: this.request(condition.message) },
       ),
-      then: operations(plan.then),
-      otherwise: operations(plan.otherwise),
+      then: prefixOperations(plan.then),
+      otherwise: prefixOperations(plan.otherwise),
     };
   }
 
   /** Removes the prefix from the keys of a decoded response or event, in place. */
-  answer<T extends Answer>(answer: T): T {
-    if (this.prefix.length === 0) return answer;
-    for (const keyValue of [answer.kv, answer.prevKv]) if (keyValue != null) this.#stripPrefix(keyValue);
-    for (const keyValues of [answer.kvs, answer.prevKvs])
-      keyValues?.forEach((each) => this.#stripPrefix(each));
-    for (const response of answer.responses ?? []) {
+  answer<T extends MessageWithKeyValues>(message: T): T {
+    if (this.prefix.length === 0) return message;
+    for (const keyValue of [message.kv, message.prevKv]) if (keyValue != null) this.#stripPrefix(keyValue);
+    for (const keyValues of [message.kvs, message.prevKvs])
+      keyValues?.forEach((keyValue) => this.#stripPrefix(keyValue));
+    for (const response of message.responses ?? []) {
       const { responseRange, responsePut, responseDeleteRange, responseTxn } = response;
-      const part = responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn;
-      if (part != null) this.answer<Answer>(part);
+      const nestedResponse = responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn;
+      if (nestedResponse != null) this.answer<MessageWithKeyValues>(nestedResponse);
     }
-    return answer;
+    return message;
   }
 
   /** Keeps only those keys of a lease that are in this namespace, and removes their prefix. */
@@ -161,7 +161,7 @@ export class KeySpace {
   }
 
   #prefixRangeEnd(end: Uint8Array): Uint8Array {
-    return isUnbounded(end) ? this.#end : this.#addPrefix(end);
+    return isUnbounded(end) ? this.#prefixEnd : this.#addPrefix(end);
   }
 
   #stripPrefix(keyValue: WireKeyValue): void {

@@ -17,34 +17,31 @@ export interface LeaseFields {
   readonly grantedAt: number;
 }
 
-/** A lease was lost. The `lost` signal has it as its reason. */
+/** The error that reports the loss of a lease. It is the abort reason of the lease's `lost` signal. */
 export class LeaseLostError extends JsonError {
   override readonly name = "LeaseLostError";
 
   constructor(
     readonly id: bigint,
-    why: string,
+    reason: string,
   ) {
-    super(`Lease ${BigInt.asUintN(64, id).toString(16)} is lost: ${why}`);
+    super(`Lease ${BigInt.asUintN(64, id).toString(16)} is lost: ${reason}`);
   }
 }
 
-/** The longest delay after a failed renewal. */
+/** The maximum delay before a failed renewal is retried. */
 const RETRY_MS_MAX = 500;
 
 /**
- * A lease that is renewed every third of its TTL until it is disposed of. Disposing of it revokes it and
- * deletes its keys.
+ * A lease that is renewed every third of its TTL until it is disposed of. Disposing of the lease revokes it and deletes its keys.
  *
- * It is lost when the cluster reports so, or when no renewal was acknowledged for one TTL. That time counts
- * from when the last acknowledged renewal was *sent*, so the client never notices the loss later than the
- * cluster. Stop the protected work then.
+ * The lease counts as lost when the cluster reports that it is gone, or when no renewal was acknowledged for one TTL. That time counts from when the last acknowledged renewal was *sent*, so the client never notices the loss later than the cluster. After a loss, stop the work that the lease protects.
  */
 export class Lease implements AsyncDisposable {
   readonly id: bigint;
   /** The granted TTL, which may be longer than the requested one. */
   readonly ttlSeconds: number;
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   readonly #clock: Clock;
   readonly #calls: LeaseCalls;
   #aliveUntil: number;
@@ -59,19 +56,17 @@ export class Lease implements AsyncDisposable {
     this.#calls = dependencies.calls;
     this.#aliveUntil = fields.grantedAt + this.#ttlMs;
     this.#scheduleExpiryCheck();
-    this.#scheduleRenewal(fields.grantedAt + this.#intervalMs - this.#clock.now());
+    this.#scheduleRenewal(fields.grantedAt + this.#renewalIntervalMs - this.#clock.now());
   }
 
-  /** For `JSON.stringify`. */
+  /** Returns the form of this lease that `JSON.stringify` writes. */
   toJSON(): unknown {
     return toJsonValue({ id: this.id, ttlSeconds: this.ttlSeconds });
   }
 
-  /**
-   * Aborted with a {@link LeaseLostError} when the lease is lost. Disposing of it doesn't abort the signal.
-   */
+  /** A signal that is aborted with a {@link LeaseLostError} when the lease is lost. Disposing of the lease doesn't abort the signal. */
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
   /**
@@ -86,7 +81,7 @@ export class Lease implements AsyncDisposable {
    * Revokes the lease and deletes its keys. Idempotent, and does nothing if the lease doesn't exist any more.
    */
   revoke(): Promise<void> {
-    this.#stop();
+    this.#cancelTimers();
     this.#revocation ??= this.#calls.revoke(this.id).catch((error: unknown) => {
       if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
     });
@@ -101,12 +96,12 @@ export class Lease implements AsyncDisposable {
     return this.ttlSeconds * 1000;
   }
 
-  get #intervalMs(): number {
+  get #renewalIntervalMs(): number {
     return this.#ttlMs / 3;
   }
 
   get #hasEnded(): boolean {
-    return this.#revocation !== undefined || this.#lost.signal.aborted;
+    return this.#revocation !== undefined || this.#lostController.signal.aborted;
   }
 
   #scheduleRenewal(delayMs: number): void {
@@ -118,32 +113,32 @@ export class Lease implements AsyncDisposable {
     let renewal: LeaseRenewal | undefined;
     try {
       // A short timeout, because a message may be lost and a renewal is safe to repeat.
-      renewal = await this.#calls.keepAliveOnce(this.id, { timeoutMs: this.#intervalMs });
+      renewal = await this.#calls.keepAliveOnce(this.id, { timeoutMs: this.#renewalIntervalMs });
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (error.code === "CANCELLED") return this.#lose("the client was closed");
+      if (error.code === "CANCELLED") return this.#markLost("the client was closed");
     }
     if (this.#hasEnded) return;
-    if (renewal === undefined) return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#intervalMs / 3));
-    if (renewal.ttlSeconds === 0) return this.#lose("it has expired or was revoked");
+    if (renewal === undefined) return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#renewalIntervalMs / 3));
+    if (renewal.ttlSeconds === 0) return this.#markLost("it has expired or was revoked");
     this.#aliveUntil = Math.max(this.#aliveUntil, sentAt + renewal.ttlSeconds * 1000);
-    this.#scheduleRenewal(sentAt + this.#intervalMs - this.#clock.now());
+    this.#scheduleRenewal(sentAt + this.#renewalIntervalMs - this.#clock.now());
   }
 
   #scheduleExpiryCheck(): void {
     this.#expiryTimer = this.#clock.setTimer(this.#aliveUntil - this.#clock.now(), () => {
-      if (this.#clock.now() >= this.#aliveUntil) this.#lose("no renewal was acknowledged in time");
+      if (this.#clock.now() >= this.#aliveUntil) this.#markLost("no renewal was acknowledged in time");
       else this.#scheduleExpiryCheck();
     });
   }
 
-  #lose(why: string): void {
+  #markLost(reason: string): void {
     if (this.#hasEnded) return;
-    this.#lost.abort(new LeaseLostError(this.id, why));
-    this.#stop();
+    this.#lostController.abort(new LeaseLostError(this.id, reason));
+    this.#cancelTimers();
   }
 
-  #stop(): void {
+  #cancelTimers(): void {
     this.#renewalTimer?.cancel();
     this.#expiryTimer?.cancel();
   }

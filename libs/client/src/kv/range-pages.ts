@@ -13,7 +13,7 @@ export const LIST_OPTIONS = {
   /** Reads the state at this revision. Default: the current one, the same for all pages. */
   revision: REVISION,
   keysOnly: BOOLEAN,
-  /** The most keys of a page. Default: as many as fill about 1 MiB, up to 1000. */
+  /** The maximum number of keys per page. Default: as many as fill about 1 MiB, up to 1000. */
   pageKeys: POSITIVE_INTEGER,
 };
 export type ListOptions = OptionsOf<typeof LIST_OPTIONS>;
@@ -32,23 +32,22 @@ const PAGE_KEYS_MAX = 1000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Reads a range in pages, all at one revision. By default that of the first page, a linearizable read, so the
- * pages include every write acknowledged before. The next page is read when the caller asks for it.
+ * Reads a range in pages, all at one revision. By default this is the revision of the first page, which is a linearizable read. So the pages include every write that was acknowledged before. The next page is read when the caller asks for it.
  *
- * @returns Pages whose `revision` is that of the whole list: watch from the next one to miss nothing.
+ * @returns Pages that all have the same `revision`. To miss no change, watch from the following revision.
  * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.
  */
 export async function* rangePages(
   range: Bytes | KeyRange,
   { pageKeys, revision = 0, ...options }: ListOptions & CallOptions,
-  call: RangeCall,
+  readRange: RangeCall,
 ): AsyncGenerator<RangeResult, undefined> {
   let remainingRange = toKeyRange(range);
   let limit = pageKeys ?? FIRST_PAGE_KEYS;
   for (let readRevision = revision; ;) {
     let page: RangeResult;
     try {
-      page = await call(remainingRange, { ...options, limit, revision: readRevision });
+      page = await readRange(remainingRange, { ...options, limit, revision: readRevision });
     } catch (error) {
       const isTooLarge = error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED" && limit > 1;
       if (!isTooLarge || error instanceof QuotaError) throw error;
@@ -57,9 +56,9 @@ export async function* rangePages(
     }
     if (readRevision === 0) readRevision = page.revision;
     yield { ...page, revision: readRevision };
-    const last = page.keyValues.at(-1);
-    if (!page.more || last === undefined) return;
-    remainingRange = { ...remainingRange, start: successorOf(last.key) };
+    const lastKeyValue = page.keyValues.at(-1);
+    if (!page.more || lastKeyValue === undefined) return;
+    remainingRange = { ...remainingRange, start: successorOf(lastKeyValue.key) };
     limit = pageKeys ?? estimatePageKeys(page.keyValues);
   }
 }
@@ -72,11 +71,11 @@ export async function* rangePages(
 export async function rejectIfPrefix(
   key: string,
   { revision, timeoutMs, signal }: ListOptions & CallOptions,
-  call: RangeCall,
+  readRange: RangeCall,
 ): Promise<void> {
   const options = { revision, timeoutMs, signal, limit: 1, keysOnly: true };
-  // The user may be allowed to read only the one key.
-  const result = await call(prefix(key), options).catch(() => undefined);
+  // Ignore errors, because the user may be allowed to read only the exact key.
+  const result = await readRange(prefix(key), options).catch(() => undefined);
   if (result !== undefined && result.count > 0) throw looksLikePrefixError(key);
 }
 

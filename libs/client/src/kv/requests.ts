@@ -30,14 +30,14 @@ export type ReadOptions = OptionsOf<typeof READ_OPTIONS>;
 
 export const RANGE_OPTIONS = {
   ...READ_OPTIONS,
-  /** The most key-values to return. Default: no limit. */
+  /** The maximum number of key-values to return. Default: no limit. */
   limit: LIMIT,
   keysOnly: BOOLEAN,
   countOnly: BOOLEAN,
   /** The field to sort by. Default: by key, ascending. */
   sortBy: oneOf<SortTarget>("key", "version", "create", "mod", "value"),
   order: oneOf("ascending", "descending"),
-  /** The bounds are inclusive. Default: none. */
+  /** This option and the next three return only keys whose revisions lie within the given inclusive bounds. Default: no bounds. */
   minModRevision: REVISION,
   maxModRevision: REVISION,
   minCreateRevision: REVISION,
@@ -45,10 +45,7 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/**
- * An internal option that marks a range request as a worker's request for jobs, so that the server offers
- * different jobs to different workers. It is a symbol, so that applications can't set it.
- */
+/** The key of an internal option that marks a range request as a queue worker's request for jobs, so that the server offers different jobs to different workers. The key is a symbol, so that applications can't set this option. */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -85,10 +82,7 @@ export const DELETE_OPTIONS = {
 export type DeleteOptions = OptionsOf<typeof DELETE_OPTIONS>;
 
 export const IF_REVISION_OPTIONS = {
-  /**
-   * Deletes the key only if this is the revision of its last change. `undefined` is refused, so that the
-   * condition isn't lost.
-   */
+  /** Deletes the key only if this is the revision of its last change. `undefined` is rejected, so that the delete doesn't become unconditional by mistake. */
   revision: EXPECTED_REVISION,
 };
 

@@ -40,7 +40,7 @@ export interface Operation {
   readonly isOutsideNamespace?: boolean;
 }
 
-/** The content of a transaction. It can also be an operation of another one. */
+/** The conditions and operations of a transaction. A plan can also be nested as an operation of another transaction. */
 export interface TransactionPlan {
   readonly conditions: readonly Condition[];
   readonly then: readonly Operation[];
@@ -64,37 +64,37 @@ const OPERATORS = {
  */
 export const compare = {
   version: (keys: Bytes | KeyRange, operator: CompareOperator, version: number): Condition =>
-    condition(keys, operator, {
+    buildCondition(keys, operator, {
       target: CompareTarget.VERSION,
       version: requireWholeNumber("version", version),
     }),
   createRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
-    condition(keys, operator, {
+    buildCondition(keys, operator, {
       target: CompareTarget.CREATE,
       createRevision: requireWholeNumber("revision", revision),
     }),
   modRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
-    condition(keys, operator, {
+    buildCondition(keys, operator, {
       target: CompareTarget.MOD,
       modRevision: requireWholeNumber("revision", revision),
     }),
   value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
-    condition(keys, operator, { target: CompareTarget.VALUE, value: toBytes(copyIfBytes(value)) }),
+    buildCondition(keys, operator, { target: CompareTarget.VALUE, value: toBytes(copyIfBytes(value)) }),
   lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
-    condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(requireId(lease)) }),
-  exists: (key: Bytes): Condition => compare.createRevision(asKey(key), ">", 0),
-  missing: (key: Bytes): Condition => compare.createRevision(asKey(key), "=", 0),
+    buildCondition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(requireId(lease)) }),
+  exists: (key: Bytes): Condition => compare.createRevision(toExactKey(key), ">", 0),
+  missing: (key: Bytes): Condition => compare.createRevision(toExactKey(key), "=", 0),
 } as const;
 
 /** Hints for wrong options of a call that is only a part of a transaction, or has conditions of its own. */
 export const TXN_PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
-const PUT = new CallDeclaration("operation.put", PUT_OPTIONS, {
+const PUT_DECLARATION = new CallDeclaration("operation.put", PUT_OPTIONS, {
   ...TXN_PART_ADVICE,
   ttlSeconds: "Give a lease, or use transact.",
   keepTtl: "Give ignoreLease, or use transact.",
 });
-const RANGE = new CallDeclaration("operation.range", RANGE_OPTIONS, READ_ADVICE);
-const DELETE = new CallDeclaration("operation.delete", DELETE_OPTIONS, TXN_PART_ADVICE);
+const RANGE_DECLARATION = new CallDeclaration("operation.range", RANGE_OPTIONS, READ_ADVICE);
+const DELETE_DECLARATION = new CallDeclaration("operation.delete", DELETE_OPTIONS, TXN_PART_ADVICE);
 
 /**
  * Makes operations: `operation.put("key", "value")`. A string as a range means exactly this key.
@@ -103,18 +103,18 @@ const DELETE = new CallDeclaration("operation.delete", DELETE_OPTIONS, TXN_PART_
  */
 export const operation = {
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Operation => ({
-    message: { requestPut: putRequest(copyIfBytes(key), copyIfBytes(value), PUT.check(options)) },
+    message: { requestPut: putRequest(copyIfBytes(key), copyIfBytes(value), PUT_DECLARATION.check(options)) },
     writes: true,
   }),
   get: (key: Bytes, options: RangeOptions = {}): Operation => operation.range(exactly(key), options),
   range: (range: Bytes | KeyRange, options: RangeOptions = {}): Operation => ({
-    message: { requestRange: rangeRequest(range, RANGE.check(options)) },
+    message: { requestRange: rangeRequest(range, RANGE_DECLARATION.check(options)) },
     writes: false,
   }),
   delete: (key: Bytes, options: DeleteOptions = {}): Operation =>
     operation.deleteRange(exactly(key), options),
   deleteRange: (range: Bytes | KeyRange, options: DeleteOptions = {}): Operation => ({
-    message: { requestDeleteRange: deleteRangeRequest(range, DELETE.check(options)) },
+    message: { requestDeleteRange: deleteRangeRequest(range, DELETE_DECLARATION.check(options)) },
     writes: true,
   }),
   txn: (plan: TransactionPlan): Operation => {
@@ -143,11 +143,11 @@ export class TransactionBuilder<Options, Result> {
   }
 
   if(...conditions: readonly Condition[]): TransactionBuilder<Options, Result> {
-    return this.#with({ conditions: [...this.#plan.conditions, ...conditions] });
+    return this.#copyWith({ conditions: [...this.#plan.conditions, ...conditions] });
   }
 
   /**
-   * Adds operations. This isn't the `then` of a promise, so a builder can't be awaited.
+   * Adds the operations that run if all conditions are met. This method isn't the `then` of a promise, so a builder can't be awaited.
    *
    * @throws {TypeError} It was called with functions, as `await` does in untyped code.
    */
@@ -155,11 +155,11 @@ export class TransactionBuilder<Options, Result> {
     if (operations.some((step) => typeof step === "function")) {
       throw new TypeError("Cannot await a transaction that was not committed: call commit() and await that");
     }
-    return this.#with({ then: [...this.#plan.then, ...operations] });
+    return this.#copyWith({ then: [...this.#plan.then, ...operations] });
   }
 
   else(...operations: readonly Operation[]): TransactionBuilder<Options, Result> {
-    return this.#with({ otherwise: [...this.#plan.otherwise, ...operations] });
+    return this.#copyWith({ otherwise: [...this.#plan.otherwise, ...operations] });
   }
 
   get plan(): TransactionPlan {
@@ -170,7 +170,7 @@ export class TransactionBuilder<Options, Result> {
     return this.#commit(this.#plan, options);
   }
 
-  #with(change: Partial<TransactionPlan>): TransactionBuilder<Options, Result> {
+  #copyWith(change: Partial<TransactionPlan>): TransactionBuilder<Options, Result> {
     return new TransactionBuilder(this.#commit, { ...this.#plan, ...change });
   }
 }
@@ -203,11 +203,11 @@ export function checkPlan({ conditions, then, otherwise }: TransactionPlan): voi
 }
 
 /** Treats a string as exactly one key, even if it ends with a separator. */
-function asKey(key: Bytes): Bytes | KeyRange {
+function toExactKey(key: Bytes): Bytes | KeyRange {
   return typeof key === "string" ? exactly(key) : key;
 }
 
-function condition(
+function buildCondition(
   keys: Bytes | KeyRange,
   operator: CompareOperator,
   target: etcdserverpb.Compare.$Properties,

@@ -41,23 +41,15 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 /** A valid token: printable ASCII, because it is sent in a header line. */
 const TOKEN_PATTERN = /^[ -~]+$/;
 
-/**
- * How many times in a row a request may renew its token. An operator often makes several changes in a row
- * that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every
- * change of a user or role does. So a new token can become invalid before its first use, and that must not
- * end a watch or a worker.
- */
-const RENEWALS_MAX = 10;
+/** How many times in a row a request may renew its token. An operator often makes several changes in a row that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role invalidates all tokens. So a new token can become invalid before its first use, and that must not end a watch or a worker. */
+const TOKEN_RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
   const { token } = credentials as { readonly token?: unknown };
   return typeof token === "string" && TOKEN_PATTERN.test(token);
 }
 
-/**
- * Returns the user name in a token. A simple token has four parts, and begins with its user. A JWT has three,
- * and its user is a claim in the second.
- */
+/** Returns the user name in a token. A simple token has four dot-separated parts, and the first is the user name. A JWT has three parts, and the user name is a claim in the second. */
 function userOfToken(token: string): string | undefined {
   const parts = token.split(".").map((part) => Buffer.from(part, "base64url").toString());
   if (parts.length === 4) return parts[0];
@@ -69,7 +61,11 @@ function userOfToken(token: string): string | undefined {
   }
 }
 
-/** @throws {QuorateError} INVALID_ARGUMENT. The text never contains the secret. */
+/**
+ * Validates the shape of credentials.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT. The message never contains the secret.
+ */
 function checkCredentials(value: unknown): asserts value is Credentials {
   const { user, password, token } = (value ?? {}) as Readonly<Record<string, unknown>>;
   const isUser = typeof user === "string" && user !== "" && typeof password === "string";
@@ -80,7 +76,11 @@ function checkCredentials(value: unknown): asserts value is Credentials {
   );
 }
 
-/** @throws {QuorateError} INVALID_ARGUMENT */
+/**
+ * Validates the option `credentials`. The result of a function is validated later, at each login.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
+ */
 export function checkCredentialsSource(value: unknown): void {
   if (value !== undefined && typeof value !== "function") checkCredentials(value);
 }
@@ -104,9 +104,9 @@ export interface LoginOptions {
 export class Login implements RequestLogin {
   #session = ANONYMOUS_SESSION;
   #isReady = false;
-  #hasWorked = false;
+  #hasTokenBeenAccepted = false;
   #pendingLogin: Promise<void> | undefined;
-  #call: PendingCall<string> | undefined;
+  #authenticateCall: PendingCall<string> | undefined;
 
   constructor(
     private readonly options: LoginOptions,
@@ -120,7 +120,7 @@ export class Login implements RequestLogin {
     return this.secrecy?.() === undefined ? this.#session : ANONYMOUS_SESSION;
   }
 
-  /** The user of the newest token. `undefined`: there is none, or it has an unknown form. */
+  /** The user name in the newest token. `undefined` if there is no token, or if the token has an unknown format. */
   get user(): string | undefined {
     return userOfToken(this.#session.token ?? "");
   }
@@ -138,30 +138,30 @@ export class Login implements RequestLogin {
   }
 
   get #retryReason(): FailureReport | undefined {
-    return this.#call?.isDone === false ? this.#call.whyRepeated : undefined;
+    return this.#authenticateCall?.isDone === false ? this.#authenticateCall.whyRepeated : undefined;
   }
 
-  /** If no token has ever worked, or the token is fixed, more logins would not help. */
+  /** How many times in a row a request may renew its token. The limit is 1 if no token has ever been accepted, or if the token is fixed, because more logins would not help. */
   get renewalsMax(): number {
     const { credentials } = this.options;
-    return this.#hasWorked && (typeof credentials === "function" || !hasToken(credentials))
-      ? RENEWALS_MAX
+    return this.#hasTokenBeenAccepted && (typeof credentials === "function" || !hasToken(credentials))
+      ? TOKEN_RENEWALS_MAX
       : 1;
   }
 
   noteAccepted(): void {
-    this.#hasWorked = true;
+    this.#hasTokenBeenAccepted = true;
   }
 
-  renew(outdated: LoginSession): Promise<void> {
-    if (outdated === this.#session) this.#isReady = false;
+  renew(outdatedSession: LoginSession): Promise<void> {
+    if (outdatedSession === this.#session) this.#isReady = false;
     if (this.isReady) return Promise.resolve();
     this.#pendingLogin ??= this.#logIn().finally(() => (this.#pendingLogin = undefined));
     return this.#pendingLogin;
   }
 
   async #logIn(): Promise<void> {
-    const credentials = await this.#credentials();
+    const credentials = await this.#resolveCredentials();
     const privacyError = this.secrecy?.();
     if (privacyError !== undefined) throw privacyError;
     this.#session = createLoginSession(
@@ -170,18 +170,18 @@ export class Login implements RequestLogin {
     this.#isReady = true;
   }
 
-  async #credentials(): Promise<Credentials> {
+  async #resolveCredentials(): Promise<Credentials> {
     const { credentials } = this.options;
     if (typeof credentials !== "function") return credentials;
-    let provided: Credentials;
+    let providedCredentials: Credentials;
     try {
-      provided = await credentials();
+      providedCredentials = await credentials();
     } catch (cause) {
       const message = "Cannot log in: the function of the option credentials has failed";
       throw new QuorateError("UNAUTHENTICATED", message, "definite", { cause });
     }
-    checkCredentials(provided);
-    return provided;
+    checkCredentials(providedCredentials);
+    return providedCredentials;
   }
 
   /** Returns a new token, or `undefined` while authentication is disabled. */
@@ -198,7 +198,7 @@ export class Login implements RequestLogin {
       named,
       traceparent?.(),
     );
-    // This call bypasses `pendingCallsMax`, because all counted calls may be waiting for it.
+    // This call bypasses the limit `pendingCallsMax`, because all the calls that count against the limit may be waiting for this login.
     const call = new PendingCall<string>(
       {
         writes: false,
@@ -215,7 +215,7 @@ export class Login implements RequestLogin {
         finished: () => undefined,
       },
     );
-    this.#call = call;
+    this.#authenticateCall = call;
     try {
       return await call.promise;
     } catch (error) {

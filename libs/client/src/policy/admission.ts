@@ -13,16 +13,13 @@ import type { Clock, Timer } from "@quorate/base";
 import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
-/**
- * An internal option that passes `transact` an admission permit that its caller has already acquired. It is a
- * symbol, so that applications can't set it.
- */
+/** The key of an internal option with which a caller passes `transact` an admission control permit that the caller has already acquired. The key is a symbol, so that applications can't set this option. */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True if the transaction runs no code of the application. Its permit is never reclaimed. */
+  /** True if the transaction runs no application code. The permit of such a transaction is never reclaimed. */
   readonly keepsPlace?: boolean;
 }
 
@@ -35,7 +32,7 @@ interface Waiter {
 
 /** A transaction keeps its permit for at least this long. */
 const PERMIT_HOLD_MS_MIN = 50;
-/** The round trips of a usual transaction, with a margin. */
+/** The number of round trips that a typical transaction takes, with a safety margin. */
 const ROUND_TRIPS_PER_TRANSACTION = 4;
 
 /** A semaphore for transactions, whose size follows the concurrency limits of reads and writes. */
@@ -55,14 +52,12 @@ export class Admission {
   ) {}
 
   /**
-   * Acquires a permit, synchronously if one is free. Dispose of it when the transaction ends, or waits for
-   * something other than the cluster.
+   * Acquires a permit, synchronously if one is free. Dispose of the permit when the transaction ends, or when the transaction waits for something other than the cluster.
    *
-   * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too
-   *   many wait.
+   * @throws {QuorateError} The transaction has not begun: it has timed out, its signal was aborted, or too many transactions are waiting.
    */
-  enter({ timeoutMs, signal, keepsPlace = false }: AdmissionRequest): Disposable | Promise<Disposable> {
-    if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPlace);
+  enter({ timeoutMs, signal, keepsPlace: keepsPermit = false }: AdmissionRequest): Disposable | Promise<Disposable> {
+    if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPermit);
     if (signal?.aborted === true) throw cancelledError(signal);
     if (this.#waiters.size >= this.waitersMax) {
       const message = `too many calls at once: ${this.#waiters.size} transactions have not begun yet`;
@@ -85,7 +80,7 @@ export class Admission {
       const timer = this.clock.setTimer(timeoutMs, expire);
       const admit = (): void => {
         stopWaiting();
-        resolve(this.#acquirePermit(keepsPlace));
+        resolve(this.#acquirePermit(keepsPermit));
       };
       const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit, expire };
       signal?.addEventListener("abort", abort, { once: true });
@@ -94,10 +89,7 @@ export class Admission {
     });
   }
 
-  /**
-   * Removes the limit, because the client is being closed. The admitted transactions learn that from their
-   * first call.
-   */
+  /** Removes the limit and admits all waiting transactions, because the client is being closed. Each transaction learns of the close from its first call. */
   open(): void {
     this.#isUnlimited = true;
     for (const waiter of this.#waiters) waiter.admit();
@@ -107,22 +99,19 @@ export class Admission {
     return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /**
-   * Returns whether a permit is free, and reclaims the oldest one if it is idle. A transaction has about two
-   * calls in flight, so the limit is half that of the calls.
-   */
+  /** Returns whether a permit is free. If none is, the oldest permit is reclaimed if its holder is idle. A transaction has about two calls in flight, so the number of permits is half the concurrency limit for calls. */
   #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
     const limit = Math.min(reads.limit, writes.limit) / 2;
     if (this.#isUnlimited) return true;
-    const steps = reads.steps + writes.steps;
-    if (steps >= 2 * limit) return false;
+    const internalCallCount = reads.steps + writes.steps;
+    if (internalCallCount >= 2 * limit) return false;
     if (this.#permits.size + this.#pinnedPermits.size < limit) return true;
     if (this.#pinnedPermits.size >= limit) return false;
-    const [oldest, takenAt] = this.#permits.entries().next().value!;
-    // Many transactions may wait for one step, such as the grant of a lease that they share.
-    const holdMs = Math.max(PERMIT_HOLD_MS_MIN, steps === 0 ? 0 : this.#typicalDurationMs);
-    return 2 * steps < limit && this.clock.now() - takenAt >= holdMs && this.#permits.delete(oldest);
+    const [oldestPermit, takenAt] = this.#permits.entries().next().value!;
+    // Many transactions may be waiting for one internal call, such as the grant of a lease that they share. So while any internal call is pending, a permit may be held for longer.
+    const holdMs = Math.max(PERMIT_HOLD_MS_MIN, internalCallCount === 0 ? 0 : this.#typicalDurationMs);
+    return 2 * internalCallCount < limit && this.clock.now() - takenAt >= holdMs && this.#permits.delete(oldestPermit);
   }
 
   #acquirePermit(isPinned: boolean): Disposable {
@@ -136,10 +125,7 @@ export class Admission {
     return permit;
   }
 
-  /**
-   * Admits waiting transactions while permits are free. Those with too little time left fail at once, as in
-   * `Lane`: otherwise none would succeed under lasting overload.
-   */
+  /** Admits waiting transactions while permits are free. Transactions with too little time left fail at once, as in the concurrency limiter (`Lane`). Otherwise no transaction would succeed under lasting overload. */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);

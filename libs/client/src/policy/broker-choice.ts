@@ -17,30 +17,24 @@ import { MovingTransport } from "./moving-transport";
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
 export interface BrokerConnection {
   readonly transport: Transport;
-  /**
-   * Sends health checks to a responsive gateway. A gateway that hangs would make a healthy broker look bad.
-   */
+  /** Sends health checks to a responsive gateway. If a check went to a gateway that hangs, a healthy broker would look bad. */
   readonly checks: Pick<Transport, "request">;
-  /** Whether a token may be sent there. */
+  /** Returns whether an auth token may be sent through this broker, because other clients can't read it there. */
   readonly isPrivate: () => boolean;
 }
 
 export interface Brokers<Connection extends BrokerConnection> {
-  /** The addresses that are worth a try. One may lead to several brokers, as that of a load balancer does. */
+  /** Returns the broker addresses that are worth trying. An address may lead to several brokers, as a load balancer's address does. */
   readonly addresses: () => readonly string[];
   /**
-   * Rejects if no suitable broker answers there.
+   * Connects to a broker at this address. Rejects if no suitable broker responds there.
    *
-   * @param isOtherWanted True if the current broker is of no use, so that the address must lead to another. A
-   *   second connection to the same broker helps only if the first one is dead.
+   * @param needsDifferentBroker True if the current broker is of no use, so that the address must lead to another broker. A second connection to the same broker helps only if the first connection is dead.
    */
-  readonly dial: (address: string, isOtherWanted: boolean) => Promise<Connection>;
+  readonly dial: (address: string, needsDifferentBroker: boolean) => Promise<Connection>;
 }
 
-/**
- * Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`,
- * it fails at once at a member that knows of no leader.
- */
+/** Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`, the check fails at once if the member knows of no leader. */
 export type HealthCheck = (
   connection: BrokerConnection,
   options: { readonly timeoutMs: number; readonly waitsForLeader: boolean },
@@ -58,26 +52,20 @@ export interface Health {
 }
 
 interface Candidate<Connection> {
-  /** `undefined` while it is being dialled. */
+  /** `undefined` while the connection is being opened. */
   connection?: Connection;
   readonly since: number;
 }
 
-/**
- * The state of a search for a better broker. It lasts from the first suspicion until the client is served
- * again, or no call waits any more.
- */
+/** The state of a search for a better broker. A search begins when the current broker is first suspected. It ends when a leader responds again, or when no call is waiting any more. */
 interface Search<Connection> {
   /** When a call last needed the search. */
   lastNeededAt: number;
-  /**
-   * When the present broker has answered a ping. Before that, a health check may only be stuck behind large
-   * messages.
-   */
+  /** When the current broker responded to a ping. Until then, a pending health check may only be stuck behind large messages. */
   pongAt?: number;
   isPinging: boolean;
   isUnresponsive: boolean;
-  /** By address. */
+  /** The connections to other brokers that are being evaluated, by address. */
   readonly candidates: Map<string, Candidate<Connection>>;
   readonly failures: Map<string, { readonly count: number; readonly retryAt: number }>;
   /** The connections with a health check in flight. */
@@ -90,8 +78,8 @@ const SUSPECT_AFTER_MS = 500;
 /** How long a health check may be pending before other brokers are tried. Most elections are over by then. */
 const SEARCH_AFTER_MS = 1000;
 const HEALTH_CHECK_TIMEOUT_MS = 1500;
-/** One more broker is dialled in each tick. */
-const TICK_MS = 250;
+/** The interval of the steps of a broker search. Each step dials at most one more broker. */
+const SEARCH_TICK_MS = 250;
 /**
  * The head start of the current broker over a candidate. After an outage all brokers respond at about the
  * same time, and the clients must not all move to the fastest.
@@ -103,17 +91,14 @@ const MOVE_DELAY_MS = 100;
  */
 const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
-/**
- * A search ends when no call has needed it for this long. That is longer than a gateway works on a call, so a
- * call that still waits has renewed the search by then.
- */
+/** A broker search ends when no call has needed it for this long. This time is longer than a gateway works on a call, so a call that is still waiting has renewed the search by then. */
 const SEARCH_IDLE_MS = 10_000;
-/** After a move, the former broker has this time to prove that its writes can still be answered. */
+/** After a move to another broker, the former broker has this long to pass a health check. If it passes, the writes in flight there may still get their responses. */
 const DRAIN_MS = 2000;
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
-  /** The health check. Without it, the client leaves a broker only if that is unresponsive. */
+  /** The health check and its callbacks. If they are not set, the client leaves a broker only when that broker is unresponsive. */
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
@@ -122,12 +107,12 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   #suspicionTimer: Timer | undefined;
 
   constructor(
-    first: Connection,
+    initialConnection: Connection,
     private readonly brokers: Brokers<Connection>,
     private readonly clock: Clock,
   ) {
-    this.#current = first;
-    this.transport = new MovingTransport(first.transport);
+    this.#current = initialConnection;
+    this.transport = new MovingTransport(initialConnection.transport);
     this.transport.onStatus((status) => {
       if (status !== "closed") return;
       this.#suspicionTimer?.cancel();
@@ -180,10 +165,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
 
   #beginSearch(): Search<Connection> | undefined {
     if (this.transport.status === "closed") return undefined;
-    const wantedAt = this.clock.now();
-    if (this.#search !== undefined) return Object.assign(this.#search, { lastNeededAt: wantedAt });
+    const now = this.clock.now();
+    if (this.#search !== undefined) return Object.assign(this.#search, { lastNeededAt: now });
     const search: Search<Connection> = (this.#search = {
-      lastNeededAt: wantedAt,
+      lastNeededAt: now,
       isPinging: false,
       isUnresponsive: false,
       candidates: new Map(),
@@ -213,7 +198,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   #tick(search: Search<Connection>): void {
     const now = this.clock.now();
     if (now - search.lastNeededAt >= SEARCH_IDLE_MS) return this.#endSearch();
-    this.#setSearchTimer(search, TICK_MS, () => this.#tick(search));
+    this.#setSearchTimer(search, SEARCH_TICK_MS, () => this.#tick(search));
     this.#checkOnce(search, this.#current, () => this.served());
     if (search.pongAt === undefined || search.isUnresponsive) this.#ping(search);
     for (const [address, { connection, since }] of search.candidates) {
@@ -279,16 +264,15 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   }
 
   #move(search: Search<Connection>, address: string): void {
-    const former = this.#current;
+    const formerConnection = this.#current;
     this.#current = search.candidates.get(address)!.connection!;
     search.candidates.delete(address);
     this.#endSearch();
     const oldConnection = this.transport.moveTo(this.#current.transport);
     this.health?.moved();
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
-    // If the former broker reaches a leader after all, its writes keep their connection until their own
-    // deadlines.
-    this.health.check(former, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
+    // If the former broker reaches a leader after all, its connection stays open until the writes in flight there have ended or timed out.
+    this.health.check(formerConnection, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
       if (!isServing) oldConnection.giveUp();
     });
   }

@@ -18,10 +18,7 @@ import type { BrokerChoice, HealthCheck } from "./broker-choice";
 import { Lane, type AttemptEnd, type LaneCall } from "./lane";
 import { RequestThrottle } from "./request-throttle";
 
-/**
- * What a call waits for in the cluster. "itself" means that the call is slow on its own, such as a large
- * range.
- */
+/** What a call waits for in the cluster. "itself" means that the call is slow because of its own work, such as reading a large range. */
 export type WaitsFor = "one member" | "read index" | "log" | "itself";
 
 /**
@@ -48,10 +45,7 @@ export interface CallPolicyOptions {
   readonly pendingCallsMax: number;
 }
 
-/**
- * The longest that a heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s
- * without one.
- */
+/** The maximum time for which a watch heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s without a heartbeat. */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
 export function newWatchThrottles(clock: Clock): WatchThrottles {
@@ -67,7 +61,7 @@ export class CallPolicy {
    */
   readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
-  /** @param choice `undefined`: the client can't choose its broker, or is meant to stay there. */
+  /** @param choice `undefined` if the client can't choose its broker, or must stay with its current broker. */
   constructor(
     options: CallPolicyOptions,
     private readonly choice: LeaderSearch | undefined,
@@ -90,10 +84,7 @@ export class CallPolicy {
     return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#limiters[waitsFor];
   }
 
-  /**
-   * Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can
-   * still go to another broker.
-   */
+  /** Returns whether a gateway without a leader should reject the call at once. The call then waits in the client, and can still go to another broker. */
   waitsForLeaderInClient({ waitsFor }: CallKind): boolean {
     return waitsFor === "log" && this.choice !== undefined;
   }
@@ -102,10 +93,10 @@ export class CallPolicy {
     if (needsLeader === true) this.choice?.expectLeader();
   }
 
-  attemptEnded(call: LaneCall, kind: CallKind, end: AttemptEnd): void {
-    this.limiterFor(kind)?.ended(call, end);
-    if (end === "no-leader") this.choice?.doubt();
-    else if (end === "answered" && kind.needsLeader === true) this.choice?.served();
+  attemptEnded(call: LaneCall, kind: CallKind, attemptEnd: AttemptEnd): void {
+    this.limiterFor(kind)?.ended(call, attemptEnd);
+    if (attemptEnd === "no-leader") this.choice?.doubt();
+    else if (attemptEnd === "answered" && kind.needsLeader === true) this.choice?.served();
   }
 
   /** Called when a watch finds no fan-out that serves it. */

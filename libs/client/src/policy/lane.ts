@@ -26,16 +26,12 @@ export interface LaneCall {
 export interface LaneEntry {
   readonly call: LaneCall;
   readonly bytes: number;
-  /** True for a call that the library makes within a larger operation. See `stepOptions` in retries.ts. */
+  /** True for a "step": an internal call that the library makes within a larger operation, such as a transaction. See `stepOptions` in retries.ts. */
   readonly isStep: boolean;
   readonly send: () => void;
 }
 
-/**
- * How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load.
- * "aborted": by its signal, which may stand for a deadline. "stale": the gateway knows another leader than
- * the client.
- */
+/** How an attempt of a call has ended. "overloaded": the attempt timed out, or the cluster rejected it because of load. "aborted": the call's signal was aborted, possibly by a deadline. "stale": the gateway and the client disagree on who the leader is. */
 export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface InFlightCall {
@@ -45,24 +41,18 @@ interface InFlightCall {
   readonly isStep: boolean;
 }
 
-const CALLS_MAX = 2048;
-const CALLS_MIN = 128;
-const BYTES_MAX = 16 * 1024 * 1024;
-/**
- * A response counts as slow above this time, if it also takes more than twice the best latency. More than a
- * third of the call's timeout is slow in any case.
- */
-const SLOW_MS = 500;
-/**
- * The upper bound of the best latency. No network link is slower, so a longer time comes from the load of
- * other clients.
- */
-const BEST_MS_MAX = 400;
+const CONCURRENCY_LIMIT_MAX = 2048;
+const CONCURRENCY_LIMIT_MIN = 128;
+const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
+/** A response counts as slow if it takes longer than this time, and also more than twice the best latency. A response that takes more than a third of the call's timeout always counts as slow. */
+const SLOW_RESPONSE_MS = 500;
+/** The upper bound for the estimate of the best (unloaded) latency. No network link is slower than this, so a longer latency must come from the load of other clients. */
+const BEST_LATENCY_MS_MAX = 400;
 /** With at most this many calls in flight, this client causes no queueing in the cluster. */
 const LIGHT_LOAD_CALLS_MAX = 8;
-/** The limit rises by a quarter for each round of responses. */
+/** The amount by which each fast response raises the concurrency limit. So the limit grows by a quarter per round trip. */
 const LIMIT_INCREMENT = 1 / 4;
-/** The weight of one answer in the average latency. */
+/** The weight of one response in the moving average of the latency. */
 const LATENCY_WEIGHT = 1 / 8;
 /** The upper bound on how long high latency can postpone declaring a call lost. */
 const LOSS_DELAY_MS_MAX = 5000;
@@ -73,29 +63,24 @@ const PRUNE_THRESHOLD = 1024;
 
 /** The adaptive concurrency limiter for one kind of call. Calls beyond the limit are queued. */
 export class Lane {
-  /**
-   * The library's internal steps and the application's calls have separate queues that alternate, so that a
-   * flood of one kind doesn't starve the other.
-   */
+  /** The queue for steps, which are the library's internal calls. The application's calls have a separate queue. The two queues take turns, so that a flood of one kind doesn't starve the other. */
   readonly #stepQueue = new Deque<LaneEntry>();
   readonly #applicationQueue = new Deque<LaneEntry>();
   /** The calls in flight, in the order in which they were sent. */
   readonly #inFlight = new Map<LaneCall, InFlightCall>();
   readonly #waitingSteps = new Set<LaneCall>();
-  #limit = CALLS_MAX;
+  #limit = CONCURRENCY_LIMIT_MAX;
   #bytesInFlight = 0;
   #stepsInFlight = 0;
   #prefersStepNext = true;
   #lastSequence = 0;
   #lastSentAt = -Infinity;
   #highestRespondedSequence = 0;
-  /**
-   * Calls up to this number were sent before the limit fell. Their latency says nothing about the new limit.
-   */
-  #reducedAfter = 0;
+  /** The sequence number of the last call that was sent before the limit was reduced. The latency of calls up to this number says nothing about the new limit. */
+  #lastSequenceBeforeReduction = 0;
   #lastAbandonedAt = -Infinity;
   #latencyMs: number | undefined;
-  #bestLatencyMs = BEST_MS_MAX;
+  #bestLatencyMs = BEST_LATENCY_MS_MAX;
   #isPaused = false;
   #isUnlimited = false;
   #isSending = false;
@@ -113,12 +98,12 @@ export class Lane {
     return this.#latencyMs ?? 0;
   }
 
-  /** True from a refusal for lack of a leader until there is one again. */
+  /** True after a call was rejected because the cluster has no leader, until there is a leader again. */
   get isPaused(): boolean {
     return this.#isPaused;
   }
 
-  /** The steps that wait or are in flight. */
+  /** The number of steps (the library's internal calls) that are queued or in flight. */
   get steps(): number {
     return this.#waitingSteps.size + this.#stepsInFlight;
   }
@@ -127,52 +112,49 @@ export class Lane {
    * Sends a call now, or queues it until the limit allows. Returns true if it was queued. The caller must
    * call `ended` later.
    */
-  add(entry: LaneEntry): boolean {
+  add(queuedCall: LaneEntry): boolean {
     if (this.#queuedCount === 0 && (this.#hasCapacity || this.#isProbeDue)) {
-      this.#send(entry);
+      this.#send(queuedCall);
       return false;
     }
-    (entry.isStep ? this.#stepQueue : this.#applicationQueue).push(entry);
-    if (entry.isStep) this.#waitingSteps.add(entry.call);
+    (queuedCall.isStep ? this.#stepQueue : this.#applicationQueue).push(queuedCall);
+    if (queuedCall.isStep) this.#waitingSteps.add(queuedCall.call);
     if (this.#queuedCount > this.#pruneThreshold) this.#prune();
     this.#scheduleTick();
     return true;
   }
 
   /** Called when an attempt of a call is over, whether or not it was sent. */
-  ended(call: LaneCall, end: AttemptEnd): void {
+  ended(call: LaneCall, attemptEnd: AttemptEnd): void {
     this.#waitingSteps.delete(call);
-    const flight = this.#inFlight.get(call);
-    if (flight === undefined) return;
-    const isLate = end === "overloaded" || (end === "aborted" && this.clock.now() - flight.sentAt > SLOW_MS);
-    if (end === "answered" || isLate) this.#adjustLimit(call, flight, isLate);
-    if (end === "answered")
-      this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, flight.sequence);
-    if (end === "answered" || end === "stale" || end === "no-leader") this.#isPaused = end === "no-leader";
-    this.#forget(call, flight);
+    const inFlightCall = this.#inFlight.get(call);
+    if (inFlightCall === undefined) return;
+    const isLate = attemptEnd === "overloaded" || (attemptEnd === "aborted" && this.clock.now() - inFlightCall.sentAt > SLOW_RESPONSE_MS);
+    if (attemptEnd === "answered" || isLate) this.#adjustLimit(call, inFlightCall, isLate);
+    if (attemptEnd === "answered")
+      this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, inFlightCall.sequence);
+    if (attemptEnd === "answered" || attemptEnd === "stale" || attemptEnd === "no-leader") this.#isPaused = attemptEnd === "no-leader";
+    this.#removeInFlightCall(call, inFlightCall);
     this.#sendWaiting();
   }
 
-  /**
-   * Says whether a step that has waited for `lostAfterMs` should be given up now, so that its operation tries
-   * again.
-   */
+  /** Returns whether a step (an internal call) that has waited for `lostAfterMs` should be abandoned now, so that the operation that made the call can retry. */
   isLost(call: LaneCall, lostAfterMs: number): boolean {
-    const flight = this.#inFlight.get(call);
-    if (flight === undefined) return this.#isPaused || !this.#waitingSteps.has(call);
+    const inFlightCall = this.#inFlight.get(call);
+    if (inFlightCall === undefined) return this.#isPaused || !this.#waitingSteps.has(call);
     const now = this.clock.now();
-    if (now - flight.sentAt < Math.max(lostAfterMs, Math.min(3 * this.latencyMs, LOSS_DELAY_MS_MAX)))
+    if (now - inFlightCall.sentAt < Math.max(lostAfterMs, Math.min(3 * this.latencyMs, LOSS_DELAY_MS_MAX)))
       return false;
-    if (flight.sequence < this.#highestRespondedSequence) return true;
+    if (inFlightCall.sequence < this.#highestRespondedSequence) return true;
     if (now - this.#lastAbandonedAt < PROBE_INTERVAL_MS) return false;
     this.#lastAbandonedAt = now;
     // Raise the latency estimate now. If the cluster is only slow, every call would be abandoned before its
     // response could show that.
-    this.#latencyMs = Math.max(this.latencyMs, (now - flight.sentAt) / 2);
+    this.#latencyMs = Math.max(this.latencyMs, (now - inFlightCall.sentAt) / 2);
     return true;
   }
 
-  /** False if the response to a call that has waited would probably come too late. */
+  /** Returns false if the response to a queued call would probably come after the call's timeout. */
   hasTimeFor({ remainingMs, timeoutMs }: LaneCall): boolean {
     return remainingMs >= Math.min(3 * this.latencyMs, timeoutMs / 2);
   }
@@ -188,12 +170,12 @@ export class Lane {
    * Called after a move to another broker. The calls in flight at the old broker are no load on the new one.
    */
   restart(): void {
-    for (const [call, flight] of this.#inFlight) this.#forget(call, flight);
+    for (const [call, inFlightCall] of this.#inFlight) this.#removeInFlightCall(call, inFlightCall);
     this.#isPaused = false;
     this.#sendWaiting();
   }
 
-  /** Sends all calls that wait, and all later ones. The client is being closed, and they were made before. */
+  /** Removes the limit, so that all queued and later calls are sent. Called when the client is being closed, because calls made before the close must still be sent. */
   open(): void {
     this.#isUnlimited = true;
     this.#sendWaiting();
@@ -206,7 +188,7 @@ export class Lane {
   get #hasCapacity(): boolean {
     return (
       this.#isUnlimited ||
-      (!this.#isPaused && this.#inFlight.size < this.#limit && this.#bytesInFlight < BYTES_MAX)
+      (!this.#isPaused && this.#inFlight.size < this.#limit && this.#bytesInFlight < BYTES_IN_FLIGHT_MAX)
     );
   }
 
@@ -223,7 +205,7 @@ export class Lane {
     send();
   }
 
-  #forget(call: LaneCall, { bytes, isStep }: InFlightCall): void {
+  #removeInFlightCall(call: LaneCall, { bytes, isStep }: InFlightCall): void {
     if (isStep) this.#stepsInFlight -= 1;
     this.#inFlight.delete(call);
     this.#bytesInFlight -= bytes;
@@ -240,22 +222,18 @@ export class Lane {
     this.#timer = undefined;
   }
 
-  /**
-   * Sends the next queued call, and returns whether there was one. Calls whose response would come too late
-   * are failed instead. Under lasting overload the oldest call is always about to time out, so without this
-   * rule none would succeed.
-   */
+  /** Sends the next queued call, and returns whether there was such a call. Calls whose response would come too late are failed instead. Under lasting overload the oldest call is always about to time out, so without this rule no call would succeed. */
   #sendNext(): boolean {
-    const [first, second] = this.#prefersStepNext
+    const [preferredQueue, otherQueue] = this.#prefersStepNext
       ? [this.#stepQueue, this.#applicationQueue]
       : [this.#applicationQueue, this.#stepQueue];
     this.#prefersStepNext = !this.#prefersStepNext;
-    for (let entry; (entry = first.shift() ?? second.shift()) !== undefined;) {
-      const { call } = entry;
+    for (let queuedCall; (queuedCall = preferredQueue.shift() ?? otherQueue.shift()) !== undefined;) {
+      const { call } = queuedCall;
       this.#waitingSteps.delete(call);
       if (call.isDone) continue;
       if (this.hasTimeFor(call)) {
-        this.#send(entry);
+        this.#send(queuedCall);
         return true;
       }
       call.expire();
@@ -265,7 +243,7 @@ export class Lane {
 
   #adjustLimit(
     { timeoutMs }: LaneCall,
-    { sequence: number, sentAt }: InFlightCall,
+    { sequence, sentAt }: InFlightCall,
     isOverloaded: boolean,
   ): void {
     const latencyMs = this.clock.now() - sentAt;
@@ -273,19 +251,19 @@ export class Lane {
       this.#latencyMs === undefined
         ? latencyMs
         : this.#latencyMs + (latencyMs - this.#latencyMs) * LATENCY_WEIGHT;
-    const inFlight = this.#inFlight.size;
-    const isLightLoad = inFlight <= LIGHT_LOAD_CALLS_MAX;
+    const inFlightCount = this.#inFlight.size;
+    const isLightLoad = inFlightCount <= LIGHT_LOAD_CALLS_MAX;
     // Latency under light load is not caused by this client: the cluster is far away, or has slow disks.
     if (!isOverloaded && (isLightLoad || latencyMs < this.#bestLatencyMs))
-      this.#bestLatencyMs = Math.min(latencyMs, BEST_MS_MAX);
-    const slowMs = Math.min(Math.max(SLOW_MS, 2 * this.#bestLatencyMs), timeoutMs / 3);
+      this.#bestLatencyMs = Math.min(latencyMs, BEST_LATENCY_MS_MAX);
+    const slowMs = Math.min(Math.max(SLOW_RESPONSE_MS, 2 * this.#bestLatencyMs), timeoutMs / 3);
     if (!isOverloaded && latencyMs <= slowMs)
-      this.#limit = Math.min(CALLS_MAX, this.#limit + LIMIT_INCREMENT);
-    else if (number > this.#reducedAfter && !isLightLoad) {
+      this.#limit = Math.min(CONCURRENCY_LIMIT_MAX, this.#limit + LIMIT_INCREMENT);
+    else if (sequence > this.#lastSequenceBeforeReduction && !isLightLoad) {
       const factor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowMs) / latencyMs);
-      this.#limit = Math.max(CALLS_MIN, Math.min(this.#limit, 2 * inFlight) * factor);
-      this.#reducedAfter = this.#lastSequence;
-    } else if (isOverloaded) this.#limit = Math.max(CALLS_MIN, this.#limit - 1); // the cluster may still work on it
+      this.#limit = Math.max(CONCURRENCY_LIMIT_MIN, Math.min(this.#limit, 2 * inFlightCount) * factor);
+      this.#lastSequenceBeforeReduction = this.#lastSequence;
+    } else if (isOverloaded) this.#limit = Math.max(CONCURRENCY_LIMIT_MIN, this.#limit - 1); // the cluster may still be working on the timed-out call
   }
 
   #scheduleTick(): void {
@@ -294,10 +272,10 @@ export class Lane {
       const now = this.clock.now();
       // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways
       // work.
-      for (const [call, flight] of this.#inFlight) {
-        if (flight.sequence > this.#highestRespondedSequence || now - flight.sentAt < LOST_AFTER_MS_MIN)
+      for (const [call, inFlightCall] of this.#inFlight) {
+        if (inFlightCall.sequence > this.#highestRespondedSequence || now - inFlightCall.sentAt < LOST_AFTER_MS_MIN)
           break;
-        this.#forget(call, flight);
+        this.#removeInFlightCall(call, inFlightCall);
       }
       if (this.#isProbeDue) this.#sendNext();
       this.#sendWaiting();
@@ -305,7 +283,7 @@ export class Lane {
     });
   }
 
-  /** Drops the calls that have ended while they waited. In a long outage, nothing else would. */
+  /** Removes the calls that have ended while they were queued. In a long outage, nothing else would remove them. */
   #prune(): void {
     for (const queue of [this.#stepQueue, this.#applicationQueue])
       for (const entry of queue.drain()) if (!entry.call.isDone) queue.push(entry);

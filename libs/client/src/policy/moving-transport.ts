@@ -9,54 +9,52 @@ import {
   type TransportStatus,
 } from "@quorate/transport";
 
-interface Pending {
+interface PendingRequest {
   readonly isWrite: boolean;
   readonly end: (result: RequestResult) => void;
 }
 
 /** One connection with its requests in flight. */
 class TrackedConnection {
-  readonly #pending = new Set<Pending>();
+  readonly #pendingRequests = new Set<PendingRequest>();
   #isDraining = false;
   isClosed = false;
 
   constructor(readonly transport: Transport) {}
 
   /**
-   * Registers a request, and returns the function that ends it. Only its first call counts. Without a result,
-   * the callback isn't called.
+   * Registers a request in flight.
    *
-   * @returns The function that ends the request. Only its first call counts. Without a result, the callback
-   *   isn't called.
+   * @returns A function that ends the request, and passes the result to `callback` if there is a result. Only the first call of that function has an effect.
    */
-  track(isWrite: boolean, callback: Pending["end"]): (result?: RequestResult) => void {
+  track(isWrite: boolean, callback: PendingRequest["end"]): (result?: RequestResult) => void {
     const end = (result?: RequestResult): void => {
-      if (!this.#pending.delete(request)) return;
+      if (!this.#pendingRequests.delete(request)) return;
       if (result !== undefined) callback(result);
-      if (this.#isDraining && this.#pending.size === 0) this.giveUp();
+      if (this.#isDraining && this.#pendingRequests.size === 0) this.giveUp();
     };
     const request = { isWrite, end };
-    this.#pending.add(request);
+    this.#pendingRequests.add(request);
     return end;
   }
 
-  /** Ends the reads, and closes the connection after the last write. */
+  /** Starts to drain the connection: fails the reads in flight, and closes the connection when the last write has ended. */
   leave(): void {
     this.#isDraining = true;
-    for (const request of [...this.#pending]) if (!request.isWrite) request.end(DISCONNECTED);
-    if (this.#pending.size === 0) this.giveUp();
+    for (const request of [...this.#pendingRequests]) if (!request.isWrite) request.end(DISCONNECTED);
+    if (this.#pendingRequests.size === 0) this.giveUp();
   }
 
   /** Closes the connection. Its writes end with an unknown outcome. */
   giveUp(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    for (const request of [...this.#pending]) request.end(DISCONNECTED);
+    for (const request of [...this.#pendingRequests]) request.end(DISCONNECTED);
     void this.transport[Symbol.asyncDispose]();
   }
 }
 
-/** A connection that the client has left. It stays open for the responses to its writes. */
+/** A connection to a broker that the client has moved away from. The connection stays open for the responses to its writes. */
 export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "giveUp">>;
 
 const DISCONNECTED: RequestResult = { kind: "no-answer", why: "disconnected" };
@@ -67,49 +65,46 @@ const DISCONNECTED: RequestResult = { kind: "no-answer", why: "disconnected" };
  * owners subscribe again when the status is "connected".
  */
 export class MovingTransport implements Transport {
-  /** Counts the moves. */
+  /** How many times this transport has switched to another connection. */
   moves = 0;
-  #tracked: TrackedConnection;
-  #draining: TrackedConnection[] = [];
+  #currentConnection: TrackedConnection;
+  #drainingConnections: TrackedConnection[] = [];
   #statusSubscription: Subscription;
   /** Set while the listeners are told of a move. */
   #isMoving = false;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
 
-  constructor(first: Transport) {
-    this.#tracked = new TrackedConnection(first);
-    this.#statusSubscription = first.onStatus(this.#notifyListeners);
+  constructor(initialTransport: Transport) {
+    this.#currentConnection = new TrackedConnection(initialTransport);
+    this.#statusSubscription = initialTransport.onStatus(this.#notifyListeners);
   }
 
   get status(): TransportStatus {
-    return this.#isMoving ? "disconnected" : this.#current.status;
+    return this.#isMoving ? "disconnected" : this.#currentTransport.status;
   }
 
   get wholeBytesMax(): number | undefined {
-    return this.#current.wholeBytesMax;
+    return this.#currentTransport.wholeBytesMax;
   }
 
   inboxPrefix(): string {
-    return this.#current.inboxPrefix?.() ?? ANONYMOUS_INBOX;
+    return this.#currentTransport.inboxPrefix?.() ?? ANONYMOUS_INBOX;
   }
 
-  /**
-   * Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them
-   * there.
-   */
+  /** Sends all further messages over the transport `next`. Reads in flight fail at once, so that their callers retry them over the new transport. */
   moveTo(next: Transport): LeftConnection {
-    const old = this.#tracked;
+    const oldConnection = this.#currentConnection;
     this.#statusSubscription.unsubscribe();
     this.#isMoving = true;
-    if (old.transport.status === "connected") this.#notifyListeners("disconnected");
+    if (oldConnection.transport.status === "connected") this.#notifyListeners("disconnected");
     this.#isMoving = false;
-    this.#tracked = new TrackedConnection(next);
-    this.#draining = [...this.#draining.filter(({ isClosed }) => !isClosed), old];
+    this.#currentConnection = new TrackedConnection(next);
+    this.#drainingConnections = [...this.#drainingConnections.filter(({ isClosed }) => !isClosed), oldConnection];
     this.#statusSubscription = next.onStatus(this.#notifyListeners);
     this.moves += 1;
-    old.leave();
+    oldConnection.leave();
     if (next.status === "connected") this.#notifyListeners("connected");
-    return old;
+    return oldConnection;
   }
 
   request(
@@ -118,22 +113,22 @@ export class MovingTransport implements Transport {
     options: InstanceRequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const end = this.#tracked.track(options.isWrite === true, callback);
+    const endRequest = this.#currentConnection.track(options.isWrite === true, callback);
     try {
-      this.#current.request(subject, payload, options, end);
+      this.#currentTransport.request(subject, payload, options, endRequest);
     } catch (error) {
-      end();
+      endRequest();
       throw error;
     }
   }
 
   flush(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const end = this.#tracked.track(false, () => reject(new NotConnectedError("flush")));
-      this.#current
+      const endRequest = this.#currentConnection.track(false, () => reject(new NotConnectedError("flush")));
+      this.#currentTransport
         .flush()
         .then(resolve, reject)
-        .finally(() => end());
+        .finally(() => endRequest());
     });
   }
 
@@ -144,32 +139,32 @@ export class MovingTransport implements Transport {
   }
 
   isDirect(subject: string): boolean {
-    return this.#current.isDirect(subject);
+    return this.#currentTransport.isDirect(subject);
   }
 
   publish(...message: Parameters<Transport["publish"]>): boolean {
-    return this.#current.publish(...message);
+    return this.#currentTransport.publish(...message);
   }
 
   subscribe(...subscription: Parameters<Transport["subscribe"]>): Subscription {
-    return this.#current.subscribe(...subscription);
+    return this.#currentTransport.subscribe(...subscription);
   }
 
   openInbox(...inbox: Parameters<Transport["openInbox"]>): Inbox {
-    return this.#current.openInbox(...inbox);
+    return this.#currentTransport.openInbox(...inbox);
   }
 
   serve(...service: Parameters<Transport["serve"]>): ReturnType<Transport["serve"]> {
-    return this.#current.serve(...service);
+    return this.#currentTransport.serve(...service);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const connection of this.#draining) connection.giveUp();
-    await this.#current[Symbol.asyncDispose]();
+    for (const connection of this.#drainingConnections) connection.giveUp();
+    await this.#currentTransport[Symbol.asyncDispose]();
   }
 
-  get #current(): Transport {
-    return this.#tracked.transport;
+  get #currentTransport(): Transport {
+    return this.#currentConnection.transport;
   }
 
   readonly #notifyListeners = (status: TransportStatus): void => {

@@ -7,12 +7,9 @@ const IN_FLIGHT_MAX = 128;
  */
 const SLOT_TIMEOUT_MS = 50;
 
-/**
- * Limits how many requests are in flight at once. If tens of thousands of watches sent theirs together, the
- * responses would come after the timeout. Every watch would then retry, and none would ever be served.
- */
+/** Limits how many requests are in flight at once. If tens of thousands of watches sent their requests together, the responses would come after the timeout. Every watch would then retry, and none would ever be served. */
 export class RequestThrottle {
-  readonly #waiting = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
+  readonly #queuedRequests = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
   readonly #slots = new Set<object>();
   #timer: Timer | undefined;
 
@@ -22,16 +19,16 @@ export class RequestThrottle {
     private readonly waitMsMax = Infinity,
   ) {}
 
-  /** Calls `send` when a slot is free, possibly at once. `send` calls {@link take} if it sends a request. */
+  /** Calls `send` when a slot is free, possibly at once. `send` calls {@link acquireSlot} if it sends a request. */
   whenFree(send: () => void): void {
-    this.#waiting.push({ send, dueAt: this.clock.now() + this.waitMsMax });
+    this.#queuedRequests.push({ send, dueAt: this.clock.now() + this.waitMsMax });
     this.#sendWaiting();
   }
 
   /**
-   * Takes a slot for a request. Returns the function that releases it when the request has ended.
+   * Takes a slot for a request.
    *
-   * @returns The function to call when the request has ended.
+   * @returns The function that releases the slot. Call it when the request has ended.
    */
   take(): () => void {
     const slot = {};
@@ -42,11 +39,11 @@ export class RequestThrottle {
   }
 
   #sendWaiting(): void {
-    for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
+    for (let next = this.#queuedRequests.peek(); next !== undefined; next = this.#queuedRequests.peek()) {
       if (this.#slots.size >= IN_FLIGHT_MAX && this.clock.now() < next.dueAt) break;
-      this.#waiting.shift()!.send();
+      this.#queuedRequests.shift()!.send();
     }
-    if (this.#waiting.size === 0) return;
+    if (this.#queuedRequests.size === 0) return;
     this.#timer ??= this.clock.setTimer(SLOT_TIMEOUT_MS, () => {
       this.#timer = undefined;
       this.#slots.clear();

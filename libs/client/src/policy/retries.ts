@@ -7,10 +7,7 @@ export function retryDelayMs(attempts: number): number {
   return backOffMs(BACK_OFF, attempts);
 }
 
-/**
- * The internal option that says after how many milliseconds a step may count as lost. It is a symbol, so that
- * applications can't set it.
- */
+/** The key of an internal call option: the time after which a step (one of the library's internal calls) may count as lost. The key is a symbol, so that applications can't set this option. */
 export const LOST_AFTER_MS = Symbol("lostAfterMs");
 
 export interface StepOptions {
@@ -21,7 +18,7 @@ export interface StepOptions {
 /** No call counts as lost before this time. */
 export const LOST_AFTER_MS_MIN = 1000;
 const LOST_AFTER_MS_MAX = 5000;
-/** The default timeout of a step. It is longer than a gateway works on a call. */
+/** The default timeout of a step (one of the library's internal calls). This timeout is longer than a gateway works on a call. */
 const STEP_TIMEOUT_MS = 10_000;
 
 /**
@@ -34,9 +31,9 @@ const STEP_TIMEOUT_MS = 10_000;
  * @param timeoutMs The time that the operation has left.
  */
 export function stepOptions(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {
-  const lostMs = backOffMs(
+  const lostAfterMs = backOffMs(
     { firstMs: LOST_AFTER_MS_MIN, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) },
     attempts,
   );
-  return { timeoutMs: Math.max(lostMs, timeoutMs), [LOST_AFTER_MS]: lostMs };
+  return { timeoutMs: Math.max(lostAfterMs, timeoutMs), [LOST_AFTER_MS]: lostAfterMs };
 }

@@ -8,7 +8,7 @@ import { readReadyKeyBeforeTake, asTraceparent } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { rangeCount, toReadResult, rangeOperation } from "./queue-keys";
 
-/** Returns how many jobs are neither ready nor taken, given the counts of `jobs`, `ready` and `taken`. */
+/** Returns how many jobs are neither ready nor taken by a worker. The arguments are the results of counting the queue's keys under `jobs/`, `ready/` and `taken/`. */
 export function countAbandoned([jobs, ready, taken]: readonly OperationResult[]): number {
   return rangeCount(jobs) - rangeCount(ready) - rangeCount(taken);
 }
@@ -16,27 +16,27 @@ export function countAbandoned([jobs, ready, taken]: readonly OperationResult[])
 /**
  * Makes the jobs of dead workers ready again, or moves them to the dead jobs if that was their last attempt.
  *
- * @param hasNested See `QueueLayout.nested`.
+ * @param hasNestedQueue Whether keys of another queue lie among this queue's keys. See `QueueLayout.nested`.
  */
 export async function requeueAbandonedJobs(
-  hasNested: boolean,
+  hasNestedQueue: boolean,
   context: QueueContext,
   signal: AbortSignal,
 ): Promise<void> {
   const { client, keys } = context;
-  const run = (plan: TransactionPlan): Promise<TransactionResult> => commitPlan(client, plan, { signal });
+  const commit = (plan: TransactionPlan): Promise<TransactionResult> => commitPlan(client, plan, { signal });
 
   async function read(reads: readonly Read[]): Promise<Found[]> {
     const then = reads.map((range) => rangeOperation(range));
-    return (await run({ conditions: [], then, otherwise: [] })).results.map(toReadResult);
+    return (await commit({ conditions: [], then, otherwise: [] })).results.map(toReadResult);
   }
 
   async function requeueJob(job: StoredKey): Promise<void> {
     const take = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
-    const traceparent = asTraceparent((await readReadyKeyBeforeTake(take, keys, run))?.text);
-    await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
+    const traceparent = asTraceparent((await readReadyKeyBeforeTake(take, keys, commit))?.text);
+    await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit }, context);
   }
 
-  for await (const jobs of findAbandonedJobs({ hasNested }, keys, read))
+  for await (const jobs of findAbandonedJobs({ hasNested: hasNestedQueue }, keys, read))
     await Promise.all(jobs.map(requeueJob));
 }

@@ -30,16 +30,9 @@ function describeInvalidId(id: unknown): string | undefined {
 }
 
 export const JOB_OPTIONS = {
-  /**
-   * The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same
-   * id adds nothing. So the call is safe to repeat. Default: a new id.
-   */
+  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So an `add` with an id is safe to repeat. Default: a generated id. */
   id: JOB_ID,
-  /**
-   * Frees the `id` as soon as a worker has taken the job, for example to keep one waiting job per user. The
-   * next job with that id starts when this one is finished or dead. A repeated call may add the job again.
-   * Default: false.
-   */
+  /** Makes the `id` available again as soon as a worker has taken the job, for example to keep one waiting job per user. The next job with that id starts when this job is finished or dead. A repeated `add` may then add the job again. Default: false. */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -53,10 +46,7 @@ export interface AddResult {
   readonly added: boolean;
 }
 
-/**
- * `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller
- * had chosen an `id`, without `reuseId`.
- */
+/** Thrown when `add` has failed with an unknown outcome: the job may have been added, or may still be. The `add` is safe to repeat only if the caller had chosen an `id`, without `reuseId`. */
 export class UnknownAddError extends QuorateError {
   /** @internal */
   constructor(
@@ -70,7 +60,7 @@ export class UnknownAddError extends QuorateError {
 
 interface NewJob extends JobOptions {
   readonly value: Uint8Array;
-  /** The id in the job's keys. */
+  /** The job's internal id, which its keys contain. */
   readonly storedId: string;
   /** The lease of the key in `ids`, which remembers a caller-chosen id for deduplication. */
   readonly lease: bigint | undefined;
@@ -104,10 +94,9 @@ export class JobAdder {
     const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload most calls never get an admission permit. So all expensive work comes after that wait,
-    // except reserving the job's position in the queue.
+    // Under overload most calls never get a permit from admission control. So all expensive work is done after the wait for a permit. Only the job's position in the queue is reserved before.
     using ticket = this.#ids.ticket(size);
-    // Validate before taking a permit: a schema is the application's code, which may itself wait for one.
+    // Validate the payload before taking a permit: a schema is the application's code, which may itself wait for a permit.
     const value =
       bytes instanceof Promise
         ? await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
@@ -121,20 +110,20 @@ export class JobAdder {
       keepsPlace: true,
     });
     let storedId = "";
-    const write = (
+    const writeJob = (
       generatedId: string,
-      isGuess: boolean,
+      isIdGuessed: boolean,
       signal: AbortSignal | undefined,
     ): Promise<boolean> => {
       storedId = withChosenId(generatedId, id);
-      const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isGuess ? 1 : undefined };
+      const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isIdGuessed ? 1 : undefined };
       const transactOptions = { ...limits, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {
-          if (isGuess) assume(tx, () => this.#ids.conditionsOfGuess(generatedId));
+          if (isIdGuessed) assume(tx, () => this.#ids.conditionsOfGuess(generatedId));
           return this.#write(tx, { ...options, value, storedId, lease, span });
         }, transactOptions);
-      if (!isRemembered(options)) return commit();
+      if (!isIdRemembered(options)) return commit();
       return expiring.write({ ttlSeconds: idRetentionSeconds(options), timeoutMs, signal }, ({ lease }) =>
         commit(lease),
       );
@@ -142,16 +131,16 @@ export class JobAdder {
     try {
       const limits = { timeoutMs: remainingMs(), signal: options.signal };
       const added = await withDeadline(limits, this.context, async (signal) => {
-        const guess = ticket.guessedId();
-        const guessed =
-          guess === undefined ? undefined : await write(guess, true, signal).catch(rethrowUnlessGuessFailed);
-        return guessed ?? write(await untilAborted(ticket.id(), signal), false, signal);
+        const guessedId = ticket.guessedId();
+        const addedWithGuessedId =
+          guessedId === undefined ? undefined : await writeJob(guessedId, true, signal).catch(rethrowUnlessGuessFailed);
+        return addedWithGuessedId ?? writeJob(await untilAborted(ticket.id(), signal), false, signal);
       });
       markers.keepReady();
       return { id: id ?? storedId, added };
     } catch (error) {
-      const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
-      throw isUnknown ? new UnknownAddError(error, id ?? storedId) : error;
+      const isOutcomeUnknown = error instanceof QuorateError && error.outcome === "unknown";
+      throw isOutcomeUnknown ? new UnknownAddError(error, id ?? storedId) : error;
     }
   }
 
@@ -163,15 +152,12 @@ export class JobAdder {
   ): Promise<AddResult> {
     const storedId = withChosenId(await this.#ids.next(size), options.id);
     const value = await bytes;
-    const lease = isRemembered(options) ? await this.#leaseForId(options) : undefined;
+    const lease = isIdRemembered(options) ? await this.#leaseForId(options) : undefined;
     const added = await this.#write(tx, { ...options, value, storedId, lease, span });
     return { id: options.id ?? storedId, added };
   }
 
-  /**
-   * Returns the lease that remembers a chosen id, or `undefined` if the store is full. A full store grants no
-   * lease, but workers must continue. The id is then reserved only as long as its job exists.
-   */
+  /** Returns the lease for the key that remembers a caller-chosen job id, or `undefined` if the store is full. A full store grants no lease, but workers must continue. The id is then reserved only as long as its job exists. */
   async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
     try {
       return await this.context.expiring.write({ ttlSeconds: idRetentionSeconds(options) }, ({ lease }) =>
@@ -184,48 +170,46 @@ export class JobAdder {
   }
 
   /**
-   * Writes a job's keys in the transaction. Returns false if the id is in use.
+   * Writes a job's keys in the transaction.
    *
-   * @returns False if the id is used.
+   * @returns False if the job's id is already in use.
    */
   async #write(
     tx: Transaction,
     { id, reuseId, delayMs, value, storedId, lease, span }: NewJob,
   ): Promise<boolean> {
     const { keys, spans } = this.context;
-    let after: string | undefined;
+    let precedingJobId: string | undefined;
     if (id !== undefined) {
-      const name = keys.nameOf(storedId)!;
+      const nameKey = keys.nameOf(storedId)!;
       // Another call in this transaction may add or cancel the id while this one reads.
-      for (let isCurrent = false; !isCurrent;) {
-        const written = writtenValue(tx, name);
-        const holder = await this.storedJobs.findIdHolder(
+      for (let isReadCurrent = false; !isReadCurrent;) {
+        const valueBeforeRead = writtenValue(tx, nameKey);
+        const idHolder = await this.storedJobs.findIdHolder(
           tx,
           id,
           reuseId === true ? JOB_KEY_BY_FINISH_TX.get(tx) : undefined,
         );
-        after =
-          reuseId === true && holder !== undefined
-            ? await this.storedJobs.runningJobId(tx, holder)
+        precedingJobId =
+          reuseId === true && idHolder !== undefined
+            ? await this.storedJobs.runningJobId(tx, idHolder)
             : undefined;
-        if (holder !== undefined && after === undefined) return false;
-        isCurrent = writtenValue(tx, name) === written;
+        if (idHolder !== undefined && precedingJobId === undefined) return false;
+        isReadCurrent = writtenValue(tx, nameKey) === valueBeforeRead;
       }
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     spans.nameJob(span, storedId, id ?? storedId);
-    this.storedJobs.write(tx, storedId, value, { delayMs, after, traceparent: span?.traceparent });
+    this.storedJobs.write(tx, storedId, value, { delayMs, after: precedingJobId, traceparent: span?.traceparent });
     return true;
   }
 }
 
 /**
- * Handles the failure of an add with a guessed id. Returns `undefined` if the add should be retried without a
- * guess, and rethrows any failure that it would get too. A denial is retried, because only a guess needs
- * permission to read the dead jobs.
+ * Handles the failure of an add whose job id was based on a guessed revision. A permission denial is retried, because only a guess needs permission to read the dead jobs.
  *
- * @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to
- *   read the dead jobs.
+ * @returns `undefined` if the add should be retried without a guess.
+ * @throws Any failure that an add without a guess would get too.
  */
 function rethrowUnlessGuessFailed(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
@@ -235,7 +219,7 @@ function rethrowUnlessGuessFailed(error: unknown): undefined {
 }
 
 /** Returns whether the chosen id stays reserved after its job has ended. */
-function isRemembered({ id, reuseId }: JobOptions): boolean {
+function isIdRemembered({ id, reuseId }: JobOptions): boolean {
   return id !== undefined && reuseId !== true;
 }
 

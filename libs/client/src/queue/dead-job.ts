@@ -7,11 +7,11 @@ import { StoredJob } from "./job";
  * a worker that had reached its quota.
  */
 export class DeadJob extends StoredJob {
-  /** Why its last attempt failed. */
+  /** Why the job's last attempt failed. */
   declare readonly reason?: string;
-  /** The stack trace of that error, up to 4,000 characters. Missing if no `Error` was thrown. */
+  /** The stack trace of the last attempt's error, up to 4,000 characters. Missing if no `Error` was thrown. */
   declare readonly stack?: string;
-  /** When it was given up, by the clock of that worker. */
+  /** When the job was given up, by the clock of the worker that gave it up. */
   declare readonly time?: Date;
   declare readonly attempts?: number;
 
@@ -27,10 +27,7 @@ export class DeadJob extends StoredJob {
     Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });
   }
 
-  /**
-   * Several dead jobs may have the same chosen `id`. This id means only this job, in `get`, `retry` and
-   * `deleteDead`.
-   */
+  /** An id that identifies only this job, for use in `get`, `retry` and `deleteDead`. In contrast, several dead jobs may have the same caller-chosen `id`. */
   get uniqueId(): string {
     return this.#uniqueId;
   }

@@ -12,27 +12,19 @@ import type { DeadChange, DeadKeys, StoredJobs } from "./stored-jobs";
 export interface AllDeadOptions {
   /** The timeout of each request, in milliseconds. */
   readonly timeoutMs: number;
-  /**
-   * Stops the change. No further batch starts, and the call returns when the running ones have been counted.
-   */
+  /** Stops the operation. No further batch starts, and the call returns when the running batches have been reported to `onChanged`. */
   readonly signal?: AbortSignal;
   /** Called with the number of jobs that each batch has changed. */
   readonly onChanged: (jobs: number) => void;
 }
 
-/**
- * The most jobs in one transaction. A job with a chosen id needs up to five writes, and as many conditions.
- */
-const BATCH_JOBS = Math.floor(WRITES_MAX / 5);
-const BATCH_BYTES = 256 * 1024;
+/** The maximum number of jobs in one transaction. A job with a caller-chosen id needs up to five writes, and as many conditions. */
+const BATCH_JOBS_MAX = Math.floor(WRITES_MAX / 5);
+const BATCH_BYTES_MAX = 256 * 1024;
 /** How long a request is retried while a rate limit rejects it. */
 const RETRY_WHILE_BUSY_MS = 30_000;
 
-/**
- * Reads the dead jobs with their causes, in pages that all have the revision of the first.
- *
- * @returns Pages with the revision of the first one.
- */
+/** Reads the dead jobs and their causes of failure in pages. All pages are read at the revision of the first page. */
 export async function* readDeadJobPages(
   keys: QueueKeys,
   options: CallOptions & { readonly keysOnly?: boolean },
@@ -51,14 +43,11 @@ export async function* readDeadJobPages(
   }
 }
 
-/**
- * Changes the jobs that are dead now, many in each transaction. A job that dies meanwhile stays, so that none
- * is retried for ever.
- */
+/** Retries or deletes the jobs that are dead now, many in each transaction. A job that dies meanwhile is left alone, so that no job is retried forever. */
 export async function changeAllDead(
   change: DeadChange,
   { timeoutMs, signal, onChanged }: AllDeadOptions,
-  stored: StoredJobs,
+  storedJobs: StoredJobs,
   { client, clock, keys }: QueueContext,
 ): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
@@ -70,7 +59,7 @@ export async function changeAllDead(
     });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
-      await retryWhileBusy(() => stored.changeDead(change, jobs, timeoutMs));
+      await retryWhileBusy(() => storedJobs.changeDead(change, jobs, timeoutMs));
       return onChanged(jobs.length);
     } catch (error) {
       if (!hasHadNoEffect(error)) throw error;
@@ -78,11 +67,11 @@ export async function changeAllDead(
     // One of the jobs has changed, or the batch was too large for the cluster. Fall back to one job at a
     // time.
     for (const { id } of jobs)
-      if (!isStopped() && (await retryWhileBusy(() => stored.jobs({ timeoutMs })[change](id)))) onChanged(1);
+      if (!isStopped() && (await retryWhileBusy(() => storedJobs.jobs({ timeoutMs })[change](id)))) onChanged(1);
   };
   // Read each page at the current revision, because a compaction may come before the last page.
-  const range: RangeCall = (part, options) =>
-    retryWhileBusy(() => client.range(part, { ...options, revision: 0 }));
+  const range: RangeCall = (keyRange, options) =>
+    retryWhileBusy(() => client.range(keyRange, { ...options, revision: 0 }));
   const pages = readDeadJobPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
   for await (const { jobs, revision } of pages) {
     if (isStopped()) return;
@@ -97,7 +86,7 @@ function splitIntoBatches(jobs: readonly DeadKeys[]): DeadKeys[][] {
   let bytes = Infinity;
   for (const job of jobs) {
     bytes += job.dead.value.length;
-    if (bytes > BATCH_BYTES || batches.at(-1)!.length === BATCH_JOBS) {
+    if (bytes > BATCH_BYTES_MAX || batches.at(-1)!.length === BATCH_JOBS_MAX) {
       batches.push([]);
       bytes = job.dead.value.length;
     }

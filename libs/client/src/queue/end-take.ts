@@ -13,9 +13,7 @@ export interface EndTakeOptions {
   readonly mayKeep?: () => boolean;
 }
 
-/**
- * The delay of a job that can't be given up, because the size limit of requests was lowered after its `add`.
- */
+/** The retry delay for a job that can't be moved to the dead jobs, because the size limit of requests was lowered below the job's size after the job was added. */
 const TOO_LARGE_DELAY_MS = 3_600_000;
 
 /**
@@ -31,7 +29,7 @@ export async function endTake(
   { keys, attemptsMax, wallClock, died }: QueueContext,
 ): Promise<boolean> {
   const reads = JOB_PARTS.map((part) => operation.get(keys.of(part, take.id)));
-  for (let isQuotaFull = false, mustCopy = false; ;) {
+  for (let isQuotaFull = false, mustCopyPayload = false; ;) {
     const { results } = await commit({ conditions: [], then: reads, otherwise: [] });
     const jobKeys = Object.fromEntries(
       JOB_PARTS.map((part, index) => [part, keysRead(results[index])[0]]),
@@ -53,10 +51,10 @@ export async function endTake(
     const conditions = JOB_PARTS.map((part) =>
       compare.modRevision(keys.of(part, take.id), "=", jobKeys[part]?.modRevision ?? 0),
     );
-    let isCopying = false;
+    let isCopyingPayload = false;
     try {
-      if (mustCopy && writes?.deadAfterAttempts !== undefined && !hasPayloadCopy(jobKeys)) {
-        isCopying = true;
+      if (mustCopyPayload && writes?.deadAfterAttempts !== undefined && !hasPayloadCopy(jobKeys)) {
+        isCopyingPayload = true;
         await commit(keys.copy(jobKeys.jobs!, keys.of("dead", take.id)));
         continue;
       }
@@ -64,9 +62,9 @@ export async function endTake(
       if (writes?.deadAfterAttempts !== undefined) died(take.id, writes.deadAfterAttempts);
       return true;
     } catch (error) {
-      const mustShrink = isExhausted(error) || (isRefusal(error, "too-large") && mustCopy && !isCopying);
+      const mustShrinkRequest = isExhausted(error) || (isRefusal(error, "too-large") && mustCopyPayload && !isCopyingPayload);
       if (
-        mustShrink &&
+        mustShrinkRequest &&
         writes?.deadAfterAttempts !== undefined &&
         "stack" in outcome &&
         outcome.stack !== undefined
@@ -75,22 +73,22 @@ export async function endTake(
         outcome = { ...outcome, stack: undefined };
         continue;
       }
-      if (isRefusal(error, "too-large") && (!mustCopy || isCopying)) {
+      if (isRefusal(error, "too-large") && (!mustCopyPayload || isCopyingPayload)) {
         // A dead job that is too large to be revived here stays dead, until somebody retries it.
         if (jobKeys.jobs === undefined) return true;
-        if (isCopying) {
+        if (isCopyingPayload) {
           process.emitWarning(
             `${keys.of("jobs", take.id)} can't be given up, because it is larger than --max-request-bytes. It is tried again in an hour. Cancel it, or raise that limit`,
           );
           outcome = { kind: "failed", reason: "", delayMs: TOO_LARGE_DELAY_MS };
           attemptsMax = Infinity;
         }
-        mustCopy = true;
+        mustCopyPayload = true;
         continue;
       }
       if (isQuotaFull || !isExhausted(error)) throw error;
       if (take.traceparent !== undefined) {
-        // Drop the trace context first, so that the job keeps its delay or its excused attempt.
+        // Drop the trace context first, so that there may be space to store the job's delay, or the record that this attempt doesn't count.
         take = { id: take.id, revision: take.revision };
         continue;
       }

@@ -21,10 +21,10 @@ const REVISION_DIGITS = 16;
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
 const READ_RETRY_MS = 10_000;
-/** The backoff after wrong guesses: at most this many adds read the revision before one guesses again. */
+/** The cap of the backoff after a wrongly guessed revision: at most this many adds read the revision before an add guesses again. */
 const READS_BEFORE_GUESS_MAX = 64;
 
-/** Reserves the position of one `add` in the order of the calls. Dispose of it when the call ends. */
+/** Reserves the position of one `add` call in the order of the queue. Dispose of the ticket when the call ends. */
 export interface JobTicket extends Disposable {
   /** Returns an id based on a cached revision, or `undefined` if this call must not guess. */
   guessedId(): string | undefined;
@@ -36,19 +36,16 @@ export interface JobTicket extends Disposable {
 }
 
 export class JobIdGenerator {
-  /** The read that isn't sent yet, so that more calls can share it. */
-  #unsentRead: Promise<number> | undefined;
+  /** The read of the store's revision that hasn't been sent yet. Further calls can still share this read. */
+  #unsentRevisionRead: Promise<number> | undefined;
   #lastRead: Promise<unknown> = Promise.resolve();
-  #producer: string | undefined;
-  #count = 0;
+  #producerId: string | undefined;
+  #generatedIdCount = 0;
   #openTickets = 0;
-  /**
-   * The call that may guess. If its guess fails, it uses the first read after its start, and so stays ahead
-   * of later calls.
-   */
+  /** The `add` call that may guess the revision instead of reading it. If the guess fails, the call uses the first read that was sent after the call began. So its job stays ahead of the jobs of later calls. */
   #guessingCall: { read?: Promise<number> } | undefined;
   #readsUntilNextGuess = 0;
-  #readsAfterMiss = 1;
+  #readsAfterWrongGuess = 1;
 
   constructor(private readonly context: QueueContext) {}
 
@@ -72,9 +69,9 @@ export class JobIdGenerator {
       },
       id: () => {
         if (isGuessed)
-          this.#readsUntilNextGuess = this.#readsAfterMiss = Math.min(
+          this.#readsUntilNextGuess = this.#readsAfterWrongGuess = Math.min(
             READS_BEFORE_GUESS_MAX,
-            2 * this.#readsAfterMiss,
+            2 * this.#readsAfterWrongGuess,
           );
         isGuessed = false;
         return (call.read ?? this.#sharedRead()).then(makeId);
@@ -82,15 +79,12 @@ export class JobIdGenerator {
       [Symbol.dispose]: () => {
         this.#openTickets -= 1;
         if (mayGuess) this.#guessingCall = undefined;
-        if (isGuessed) this.#readsAfterMiss = 1;
+        if (isGuessed) this.#readsAfterWrongGuess = 1;
       },
     };
   }
 
-  /**
-   * Returns the conditions under which a guessed id is valid. Call it each time the commit is sent: if the
-   * store was restored meanwhile, the guessed revision may lie in its future.
-   */
+  /** Returns the conditions under which an id with a guessed revision is valid. Call this method each time the commit is sent: if the store was restored meanwhile, the guessed revision may be higher than the store's. */
   conditionsOfGuess(id: string): Condition[] {
     const { keys, markers } = this.context;
     const isRevisionInPast = Number(id.slice(0, REVISION_DIGITS)) <= (markers.recentRevision ?? 0);
@@ -98,24 +92,24 @@ export class JobIdGenerator {
   }
 
   #idMaker(payloadBytes: number): (revision: number) => string {
-    this.#count += 1;
-    this.#producer ??= this.context.randomId().toString(36).padStart(PRODUCER_DIGITS, "0");
-    const size = (32 - Math.clz32(payloadBytes)).toString(36);
-    const suffix = `${this.#producer}-${this.#count.toString(36).padStart(COUNT_DIGITS, "0")}${size}`;
+    this.#generatedIdCount += 1;
+    this.#producerId ??= this.context.randomId().toString(36).padStart(PRODUCER_DIGITS, "0");
+    const sizeDigit = (32 - Math.clz32(payloadBytes)).toString(36);
+    const suffix = `${this.#producerId}-${this.#generatedIdCount.toString(36).padStart(COUNT_DIGITS, "0")}${sizeDigit}`;
     return (revision) => `${`${revision}`.padStart(REVISION_DIGITS, "0")}-${suffix}`;
   }
 
   #sharedRead(): Promise<number> {
-    this.#unsentRead ??= this.#readRevision();
-    if (this.#guessingCall !== undefined) this.#guessingCall.read ??= this.#unsentRead;
-    return this.#unsentRead;
+    this.#unsentRevisionRead ??= this.#readRevision();
+    if (this.#guessingCall !== undefined) this.#guessingCall.read ??= this.#unsentRevisionRead;
+    return this.#unsentRevisionRead;
   }
 
-  /** One read at a time, so that a later call never gets a lower revision. */
+  /** Reads the store's revision. Only one read runs at a time, so that a later call never gets a lower revision. */
   #readRevision(): Promise<number> {
     const { client, clock, keys } = this.context;
     const read = this.#lastRead.then(async () => {
-      this.#unsentRead = undefined;
+      this.#unsentRevisionRead = undefined;
       const attempt = (attempts: number): Promise<RangeResult> =>
         client.range(exactly(keys.of("jobs")), stepOptions(attempts));
       return (await retryWithBackoff(attempt, { clock, retryForMs: READ_RETRY_MS })).revision;

@@ -32,7 +32,7 @@ import { toJsonValue } from "../json";
 import type { WorkerLease } from "./worker-lease";
 import { CallDeclaration, DELAY, rejectOptions } from "../calls/options";
 
-const RELEASE = new CallDeclaration("job.release", { delayMs: DELAY });
+const RELEASE_CALL = new CallDeclaration("job.release", { delayMs: DELAY });
 const checkGiveBackOptions = rejectOptions("job.giveBack", { delayMs: "Give it to release." });
 
 /** A job with its payload. */
@@ -41,7 +41,7 @@ export class StoredJob {
   readonly value: Uint8Array;
   /** The payload read as UTF-8. */
   declare readonly text: string;
-  readonly #stored: KeyValue;
+  readonly #keyValue: KeyValue;
 
   constructor(
     /** The id that `add` has returned. */
@@ -49,16 +49,16 @@ export class StoredJob {
     stored: KeyValue,
   ) {
     this.value = stored.value;
-    this.#stored = stored;
+    this.#keyValue = stored;
     Object.defineProperty(this, "text", TEXT_GETTER);
   }
 
   /** @throws {SyntaxError} The payload is not JSON. */
   json(): unknown {
-    return this.#stored.json();
+    return this.#keyValue.json();
   }
 
-  /** For `JSON.stringify`. */
+  /** Returns the form of this job that `JSON.stringify` writes. */
   toJSON(): unknown {
     return toJsonValue({ ...(this as object), text: undefined });
   }
@@ -66,66 +66,53 @@ export class StoredJob {
 
 inspectWithGetters(StoredJob.prototype);
 
-/**
- * Maps each transaction of `finish` to its job's key in `jobs`. That transaction may add the next job with
- * the same id.
- */
+/** Maps the transaction of each `job.finish` to the key of the job that is being finished. That transaction may add the next job with the same id, and the finishing job must not block it. */
 export const JOB_KEY_BY_FINISH_TX = new WeakMap<Transaction, string>();
 
-const NO_RESULT = (): undefined => undefined;
+const WRITE_NO_RESULT = (): undefined => undefined;
 
 /** The job's keys, as the transaction that took it has read them. */
 export interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
-  /** The key in `names`. Also missing if the response of the take was lost. */
+  /** The job's key in `names`, which maps a caller-chosen id to the stored id. Missing if the job has no chosen id, or if the response to the transaction that took the job was lost. */
   readonly name?: KeyValue | undefined;
-  /** The value of the job's key in `ready`. */
+  /** The value of the job's key in `ready`: a trace context, `CRASH_SUSPECT`, or empty. */
   readonly mark: string;
 }
 
 /**
- * A job that this worker has taken, until it is finished, given back or lost. Disposing of it gives it back.
+ * A job that this worker has taken. The worker holds the job until it is finished, given back or lost. Disposing of the job gives it back.
  *
- * It is finished once, but it may be worked on more than once. So its result belongs into the transaction of
- * `finish`. Give other systems `id`, so that they can refuse a repetition, or `fencingToken`, so that they
- * can refuse an earlier attempt.
+ * A job is finished once, but it may be worked on more than once. So write its result in the transaction of `finish`. Give other systems `id`, so that they can reject a repetition, or `fencingToken`, so that they can reject an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
-  /** 1, plus the earlier attempts that have failed. A stop, an outage and `release` use up no attempt. */
+  /** The number of this attempt: 1, plus the number of earlier attempts that have failed. Stopping the worker, an outage and `release` use up no attempt. */
   readonly attempt: number;
-  /**
-   * The revision at which the job was taken. No other take has the same, and every later attempt has a higher
-   * one.
-   */
+  /** The revision at which the job was taken. No other taken job has the same token, and every later attempt has a higher token. */
   readonly fencingToken: number;
-  /** The W3C trace context of a sampled `add`. `work` continues it; after `take`, use `inTraceOf`. */
+  /** The W3C trace context of the `add` call, if that trace was sampled. `work` continues the trace by itself. After `take`, use `inTraceOf` to continue it. */
   declare readonly traceparent?: string | undefined;
-  /** The id in the job's keys. */
+  /** The job's internal id, which its keys contain. */
   readonly #storedId: string;
-  /**
-   * True if the key in `names` pointed to this job when it was taken. A job that is added with the same id
-   * takes that key over.
-   */
+  /** True if the key in `names`, which maps a caller-chosen id to a job, pointed to this job when the job was taken. A later job that is added with the same id takes that key over. */
   readonly #ownedNameKey: boolean;
-  readonly #excused: Excused;
+  /** The job's record in `excused`, which counts the takes that used up no attempt. */
+  readonly #excusedRecord: Excused;
   /** The trace context of the `add`, also if it is not sampled. */
   readonly #addTraceparent: string | undefined;
   /** The span of this attempt. */
   #span: ClientSpan | undefined;
-  /** False if `work` ends the span, after the handler. */
+  /** True if this object ends the tracing span. False if `work` ends the span, after the handler. */
   #endsSpan = false;
-  readonly #isSuspect: boolean;
+  readonly #isCrashSuspect: boolean;
   readonly #lease: WorkerLease;
   readonly #leaseUse: Disposable;
   readonly #context: QueueContext;
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /**
-   * True once `finish` was called. A handler may catch its failure, and `work` must then not finish the job
-   * without its result.
-   */
+  /** True once `finish` was called. A handler may catch a failure of `finish`, and `work` must then not finish the job without the handler's result. */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
   #outageError: QuorateError | undefined;
@@ -134,7 +121,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   #isReleased = false;
   /** The outcome of an attempt that has failed while the job is still held. */
   #failure: TakeOutcome | undefined;
-  /** See {@link workUntil}. */
+  /** Aborted when the `work` loop that runs this job is stopped. See {@link workUntil}. */
   #stopSignal: AbortSignal | undefined;
   #waitsForSpace = false;
   /**
@@ -142,29 +129,26 @@ export class Job extends StoredJob implements AsyncDisposable {
    * `undefined` outside `finish`.
    */
   #finishWaitsFor: Transaction | "cluster" | undefined;
-  /**
-   * The last call of `finish`, `fail` or the like. These calls run one after the other, so that none mistakes
-   * the effect of another for the loss of the job.
-   */
+  /** The last call of `finish`, `fail` or a similar method. These calls run one after the other, so that no call mistakes the effect of another for the loss of the job. */
   #lastOperation: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor({ job: stored, excused, name, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
+  constructor({ job: stored, excused, name, mark: readyValue }: TakenKeys, lease: WorkerLease, context: QueueContext) {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(toPublicId(storedId), stored);
     this.#storedId = storedId;
     this.#ownedNameKey = name?.text === storedId;
     this.attempt = Math.max(1, countAttempts(stored, excused));
-    this.#isSuspect = mark === CRASH_SUSPECT;
-    this.#excused = parseExcused(stored, excused);
+    this.#isCrashSuspect = readyValue === CRASH_SUSPECT;
+    this.#excusedRecord = parseExcused(stored, excused);
     this.fencingToken = stored.modRevision;
-    this.#addTraceparent = asTraceparent(mark) ?? asTraceparent(this.#excused.traceparent);
+    this.#addTraceparent = asTraceparent(readyValue) ?? asTraceparent(this.#excusedRecord.traceparent);
     if (isSampled(this.#addTraceparent)) this.traceparent = this.#addTraceparent;
     this.#lease = lease;
     this.#leaseUse = lease.use();
     this.#context = context;
-    lease.over.addEventListener("abort", this.#leaseEnded);
-    if (lease.over.aborted) this.#leaseEnded();
+    lease.over.addEventListener("abort", this.#onLeaseEnded);
+    if (lease.over.aborted) this.#onLeaseEnded();
   }
 
   /**
@@ -172,7 +156,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    * gets it. Stop the work then.
    */
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
   /** True until the job is finished, given back or lost. */
@@ -199,7 +183,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   finish(): Promise<void>;
   finish<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
-  async finish(run: (tx: Transaction) => unknown = NO_RESULT, options?: TransactOptions): Promise<unknown> {
+  async finish(run: (tx: Transaction) => unknown = WRITE_NO_RESULT, options?: TransactOptions): Promise<unknown> {
     if (typeof run !== "function")
       throw invalidArgument(
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
@@ -210,89 +194,82 @@ export class Job extends StoredJob implements AsyncDisposable {
     // Only a rejected commit waits for space. An error of `run` goes to the caller, even if its cause is a
     // full store.
     let isCommitting = true;
-    const name = keys.nameOf(this.#storedId);
-    const metadataKeys = [keys.of("excused", this.#storedId), name ?? []].flat();
+    const nameKey = keys.nameOf(this.#storedId);
+    const metadataKeys = [keys.of("excused", this.#storedId), nameKey ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // Skip reading the key in `names` only without `attemptsMax`, because a wrong assumption costs an attempt
-    // of the transaction.
-    let isNameAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
+    // The value of the key in `names` may be assumed instead of read. A wrong assumption costs an attempt of the transaction, so assume it only if the caller has set no `attemptsMax`.
+    let isNameKeyAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
     let deletesMetadata = true;
-    let isRunning = false;
-    // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no
-    // read.
-    let isTakenAssumed = run === NO_RESULT && options === undefined;
-    const finish = async (tx: Transaction): Promise<unknown> => {
+    let isCallerFunctionRunning = false;
+    // The caller's function must not run for a job that is lost, so the key in `taken` is read first. If the caller gave no function, the first attempt can skip that read.
+    let isTakenKeyAssumed = run === WRITE_NO_RESULT && options === undefined;
+    const finishInTransaction = async (tx: Transaction): Promise<unknown> => {
       this.#assertHeld();
-      isCommitting = isRunning = false;
+      isCommitting = isCallerFunctionRunning = false;
       this.#finishWaitsFor = "cluster";
       // The transaction depends on the key in `taken`, so it fails if the job is lost before the commit.
-      if (isTakenAssumed) assume(tx, keys.isTaken(this.#storedId, this.fencingToken));
+      if (isTakenKeyAssumed) assume(tx, keys.isTaken(this.#storedId, this.fencingToken));
       else if ((await tx.get(takenKey))?.modRevision !== this.fencingToken)
-        throw this.#lose("its key was deleted");
-      isTakenAssumed = false;
-      isRunning = true;
+        throw this.#markLost("its key was deleted");
+      isTakenKeyAssumed = false;
+      isCallerFunctionRunning = true;
       this.#finishWaitsFor = tx;
       JOB_KEY_BY_FINISH_TX.set(tx, keys.of("jobs", this.#storedId));
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
-      isRunning = false;
+      isCallerFunctionRunning = false;
       this.#finishWaitsFor = "cluster";
       tx.delete(takenKey);
       tx.delete(keys.of("jobs", this.#storedId));
-      // `run` has cancelled the next job with this id, which points the key in `names` back at this job.
-      if (name !== undefined && writtenValue(tx, name) === this.#storedId) tx.delete(name);
-      const deletesName = name !== undefined && !hasWritten(tx, name);
-      deletesMetadata = (!deletesName || isNameAssumed) && canWriteMore(tx, metadataKeys.length);
-      isNameAssumed = false;
-      if (deletesMetadata && deletesName) {
-        assume(tx, compare.value(name, "=", this.#storedId));
+      // If `run` has cancelled the next job with this id, the key in `names` points to this job again, and must be deleted with it.
+      if (nameKey !== undefined && writtenValue(tx, nameKey) === this.#storedId) tx.delete(nameKey);
+      const deletesNameKey = nameKey !== undefined && !hasWritten(tx, nameKey);
+      deletesMetadata = (!deletesNameKey || isNameKeyAssumed) && canWriteMore(tx, metadataKeys.length);
+      isNameKeyAssumed = false;
+      if (deletesMetadata && deletesNameKey) {
+        assume(tx, compare.value(nameKey, "=", this.#storedId));
         sharing.ownConditionsMax = 2;
       }
       if (deletesMetadata) for (const key of metadataKeys) if (!hasWritten(tx, key)) tx.delete(key);
       isCommitting = true;
       return result;
     };
-    const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
+    const hasCallerSetLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
     return this.#serialize(async () => {
       this.#hasTriedToFinish = true;
       this.#finishWaitsFor = "cluster";
-      const commit = (): Promise<unknown> => client.transact(finish, { ...options, [SHARING]: sharing });
-      const result = await this.#retryUntilSpace(commit, () => isCommitting && !hasOwnLimit)
+      const commit = (): Promise<unknown> => client.transact(finishInTransaction, { ...options, [SHARING]: sharing });
+      const result = await this.#retryUntilSpace(commit, () => isCommitting && !hasCallerSetLimit)
         .catch((error: unknown) => {
-          // A timeout inside `run` is the job's own failure.
-          this.#outageError = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
+          // A timeout inside the caller's function `run` counts as a failure of the job, not as an outage.
+          this.#outageError = isTemporary(error) && !isCallerFunctionRunning ? (error as QuorateError) : undefined;
           throw error;
         })
         .finally(() => (this.#finishWaitsFor = undefined));
       this.#end("finished");
-      // These keys mean nothing without their job, so it does no harm if they stay.
+      // The metadata keys mean nothing without their job, so a failure to delete them is harmless.
       if (!deletesMetadata) await this.#deleteMetadata(metadataKeys).catch(() => undefined);
       return result;
     });
   }
 
-  /**
-   * Ends this attempt as a failure. The job waits again at its old position, or is dead if this was its last
-   * attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the
-   * job isn't held any more.
-   */
+  /** Ends this attempt as a failure. The job is requeued at its old position, or becomes dead if this was its last attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the job isn't held any more. */
   giveBack(): Promise<void>;
-  async giveBack(extra?: unknown): Promise<void> {
-    checkGiveBackOptions(extra);
+  async giveBack(unexpectedOptions?: unknown): Promise<void> {
+    checkGiveBackOptions(unexpectedOptions);
     if (this.#isTimedOut) return;
     await (this.#stopSignal?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
   }
 
   /**
-   * Lets the job wait again at its old position, and uses up no attempt. Does nothing if the job isn't held
-   * any more.
+   * Requeues the job at its old position, without using up an attempt. Does nothing if the job isn't held any more.
    *
    * @param options.delayMs Milliseconds before which no worker takes the job. Default: 0.
    * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota leaves no space to store the delay. The job is still
    *   held.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
-    RELEASE.check(options);
+    RELEASE_CALL.check(options);
     if (this.#isTimedOut) return;
     this.#isReleased = true;
     if (!(await this.excuse(options.delayMs ?? 0)))
@@ -304,7 +281,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more.
+   * Moves the job to the dead jobs now, even if it has attempts left. Does nothing if the job isn't held any more.
    *
    * @param reason A text or an error.
    */
@@ -319,16 +296,13 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** @internal True if the job may have crashed an earlier worker. */
   get isSuspect(): boolean {
-    return this.#isSuspect;
+    return this.#isCrashSuspect;
   }
 
-  /**
-   * @internal The job with the same id that must end before this one starts, and how often this one was
-   *   requeued without using an attempt.
-   */
+  /** @internal The earlier job with the same id that must end before this job starts, and how often this job was requeued without using an attempt. */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
-    const { after, takes } = this.#excused;
-    return after === undefined ? undefined : { id: after, waits: Math.max(0, takes) };
+    const { after: precedingJobId, takes } = this.#excusedRecord;
+    return precedingJobId === undefined ? undefined : { id: precedingJobId, waits: Math.max(0, takes) };
   }
 
   /** @internal */
@@ -359,7 +333,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (this.#state === "held") this.startRun();
   }
 
-  /** @internal How this attempt has failed, for its span. */
+  /** @internal The kind of failure of this attempt, for the error type of its tracing span. */
   get errorType(): string | undefined {
     return this.#state === "lost" ? "lost" : this.#failure?.kind;
   }
@@ -372,10 +346,10 @@ export class Job extends StoredJob implements AsyncDisposable {
   /**
    * @internal Lets the writes of this job wait while the store is full. Otherwise a full store would use up
    *   the job's attempts.
-   * @param stop Aborted when `work` is stopped. That ends the wait.
+   * @param stopSignal Aborted when `work` is stopped. That ends the wait.
    */
-  workUntil(stop: AbortSignal): void {
-    this.#stopSignal = stop;
+  workUntil(stopSignal: AbortSignal): void {
+    this.#stopSignal = stopSignal;
   }
 
   /** @internal Whether this is the error of a `finish` that could not reach the cluster. */
@@ -383,10 +357,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error !== undefined && error === this.#outageError;
   }
 
-  /**
-   * @internal True while a write waits for space in the store. It stays true if the signal has ended that
-   *   wait.
-   */
+  /** @internal True while a write waits for space in the store. The value stays true if the stop signal has ended that wait. */
   get waitsForRoom(): boolean {
     return this.#waitsForSpace;
   }
@@ -409,16 +380,16 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * @internal Ends this attempt. The job is dead if that was its last, and else waits for the delay.
-   * @returns False if the cluster has no space to store the delay. The job is still held then.
+   * @internal Ends this attempt as a failure. The job becomes dead if this was its last attempt, and is otherwise retried after the delay.
+   * @returns False if the cluster has no space to store the delay. The job is then still held.
    */
   fail(thrown: unknown, delayMs: number): Promise<boolean> {
     return this.#endTake({ kind: "failed", ...jobFailureOf(thrown), delayMs });
   }
 
-  /** @internal Like {@link fail}, and uses up no attempt. */
+  /** @internal Requeues the job like {@link fail}, but without using up an attempt. */
   excuse(delayMs: number): Promise<boolean> {
-    return this.#endTake({ kind: "excused", delayMs, isSuspect: this.#isSuspect });
+    return this.#endTake({ kind: "excused", delayMs, isSuspect: this.#isCrashSuspect });
   }
 
   /** @internal Settles after `timeOut`, and rejects unless the job was finished. */
@@ -426,11 +397,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#timedOut.promise;
   }
 
-  /** @internal Signals that the handler has timed out. It can't finish the job any more. */
+  /** @internal Signals that the handler has timed out. The handler can't finish the job any more. */
   timeOut(timeoutMs: number): void {
     if (this.#state === "finished") return this.#timedOut.resolve();
     const error = new ClaimLostError(this.#takenKey, `its handler took more than ${timeoutMs} ms`);
-    if (this.#state === "held") this.#lost.abort(error);
+    if (this.#state === "held") this.#lostController.abort(error);
     this.#timedOut.reject(error);
   }
 
@@ -442,10 +413,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#state === "held" && this.lost.aborted;
   }
 
-  /**
-   * Ends the take without finishing the job. Waits until the outcome is written or the lease has ended, and
-   * the write continues in that case.
-   */
+  /** Ends this worker's hold on the job without finishing the job. Waits until the outcome is written or the lease has ended. If the lease ends first, the write continues in the background. */
   #endTake(outcome: TakeOutcome): Promise<boolean> {
     if (this.#state === "held" && outcome.kind !== "excused") this.#failure = outcome;
     return this.#serialize(async () => {
@@ -456,24 +424,23 @@ export class Job extends StoredJob implements AsyncDisposable {
         return true;
       }
       this.#state = "held";
-      if (this.#lease.over.aborted) this.#leaseEnded();
+      if (this.#lease.over.aborted) this.#onLeaseEnded();
       return false;
     });
   }
 
   /**
-   * Stores the outcome of the take. Returns false if there is no space to store the delay.
+   * Stores the outcome of this worker's attempt.
    *
-   * @returns False if there is no room for the delay.
+   * @returns False if there is no space to store the job's delay.
    */
   #writeOutcome(outcome: TakeOutcome): Promise<boolean> {
-    const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
-    const store = new RetryingStore(looseEnds.closed, { client, clock });
-    // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as
-    // crashed.
+    const { looseEnds: pendingOperations, closingClient: client, clock, spans, ttlSeconds } = this.#context;
+    const store = new RetryingStore(pendingOperations.closed, { client, clock });
+    // Retry a write that a rate limit rejects, even if the worker is being stopped. Otherwise the job would be suspected of having crashed its worker.
     const retryOptions: RetryOptions = {
       clock,
-      signal: looseEnds.closed,
+      signal: pendingOperations.closed,
       retryForMs: ttlSeconds * 1000,
       shouldRetry: isBusy,
     };
@@ -483,11 +450,11 @@ export class Job extends StoredJob implements AsyncDisposable {
       mayKeep: () => this.#lease.isAlive,
     };
     const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#addTraceparent };
-    const end = (): Promise<boolean> => endTake(outcome, take, options, this.#context);
-    return looseEnds
-      .add(() => this.#span?.around(end) ?? spans.inBackground(end))
+    const runEndTake = (): Promise<boolean> => endTake(outcome, take, options, this.#context);
+    return pendingOperations
+      .add(() => this.#span?.around(runEndTake) ?? spans.inBackground(runEndTake))
       .catch((error: unknown) => {
-        // Otherwise the lease would hold the job for ever.
+        // The outcome couldn't be stored, so end the lease. Otherwise the lease would hold the job forever.
         this.#lease.end(error);
         return true;
       });
@@ -495,9 +462,9 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   async #deleteMetadata(metadataKeys: readonly string[]): Promise<void> {
     await this.#context.client.transact(async (tx) => {
-      const [excused = "", name] = metadataKeys;
-      tx.delete(excused);
-      if (name !== undefined && (await tx.get(name))?.text === this.#storedId) tx.delete(name);
+      const [excusedKey = "", nameKey] = metadataKeys;
+      tx.delete(excusedKey);
+      if (nameKey !== undefined && (await tx.get(nameKey))?.text === this.#storedId) tx.delete(nameKey);
     });
   }
 
@@ -524,7 +491,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   #assertHeld(): void {
-    if (this.#state === "held" && !this.#lease.isAlive) this.#leaseEnded();
+    if (this.#state === "held" && !this.#lease.isAlive) this.#onLeaseEnded();
     this.lost.throwIfAborted();
     if (this.#state !== "held")
       throw new QuorateError(
@@ -534,31 +501,27 @@ export class Job extends StoredJob implements AsyncDisposable {
       );
   }
 
-  readonly #leaseEnded = (): void =>
-    void this.#lose(
+  readonly #onLeaseEnded = (): void =>
+    void this.#markLost(
       this.#lease.hasEndedWithClient ? "its client was closed" : "its lease has ended",
       this.#lease.over.reason,
     );
 
-  #lose(why: string, cause?: unknown): ClaimLostError {
-    const error = new ClaimLostError(this.#takenKey, why, cause === undefined ? {} : { cause });
+  #markLost(reason: string, cause?: unknown): ClaimLostError {
+    const error = new ClaimLostError(this.#takenKey, reason, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
-      const isClose = this.#isHandedOut && this.#mayHaveCausedClose;
-      const isToBlame =
-        (isClose && this.#excused.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
-      const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect, isClose } as const;
-      if (this.#failure !== undefined || !isToBlame) void this.#writeOutcome(this.#failure ?? excused);
-      this.#lost.abort(error);
+      const mayHaveCausedClose = this.#isHandedOut && this.#mayHaveCausedClose;
+      const isJobToBlame =
+        (mayHaveCausedClose && this.#excusedRecord.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
+      const excusedOutcome = { kind: "excused", delayMs: 0, isSuspect: this.#isCrashSuspect, isClose: mayHaveCausedClose } as const;
+      if (this.#failure !== undefined || !isJobToBlame) void this.#writeOutcome(this.#failure ?? excusedOutcome);
+      this.#lostController.abort(error);
     }
     return error;
   }
 
-  /**
-   * True if this job may be the reason why the client was closed. A program closes its client at a shutdown,
-   * but also after an exception. If that never used up an attempt, a job that causes the exception would be
-   * retried forever. So it is excused only once, unless `work` was stopped before.
-   */
+  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. If a close never used up an attempt, a job that causes the exception would be retried forever. So only the first close is free for a job, unless `work` was stopped before the close. */
   get #mayHaveCausedClose(): boolean {
     return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stopSignal?.aborted !== true;
   }
@@ -568,7 +531,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#state = state;
     if (wasLost) return;
     if (this.#endsSpan) this.#span?.end(this.errorType);
-    this.#lease.over.removeEventListener("abort", this.#leaseEnded);
+    this.#lease.over.removeEventListener("abort", this.#onLeaseEnded);
     this.#leaseUse[Symbol.dispose]();
   }
 }

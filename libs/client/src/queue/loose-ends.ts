@@ -1,58 +1,54 @@
 import { setMaxListeners } from "node:events";
 import type { Clock } from "@quorate/base";
 
-interface LooseEndsDependencies {
+interface PendingJobOperationsDependencies {
   readonly clock: Clock;
-  readonly opened: (opened: AsyncDisposable) => void;
-  readonly ended: (ended: AsyncDisposable) => void;
+  readonly opened: (resource: AsyncDisposable) => void;
+  readonly ended: (resource: AsyncDisposable) => void;
 }
 
 /** How long `close` waits for a cluster that doesn't answer. */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/**
- * Tracks the in-flight operations of one queue object that take a job or end a take, including those whose
- * callers no longer wait. If the process exited now, their jobs would lose an attempt. So `work` and `close`
- * wait for them.
- */
+/** Tracks the in-flight operations that take or give back jobs for one `Queue` object, including operations whose callers no longer wait. If the process exited during such an operation, its job would lose an attempt. So `work` and `close` wait for these operations. */
 export class LooseEnds implements AsyncDisposable {
-  readonly #pending = new Set<Promise<unknown>>();
-  readonly #closed = new AbortController();
+  readonly #pendingOperations = new Set<Promise<unknown>>();
+  readonly #closeController = new AbortController();
 
-  constructor(private readonly dependencies: LooseEndsDependencies) {
+  constructor(private readonly dependencies: PendingJobOperationsDependencies) {
     setMaxListeners(0, this.closed); // each pending operation adds a listener
   }
 
-  /** Aborted when the client is closed, and has stopped waiting. */
+  /** A signal that is aborted when the client has been closed and no longer waits for the pending operations. */
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   add<T>(start: () => Promise<T>): Promise<T> {
     this.dependencies.opened(this);
     const operation = start();
     const settled: Promise<unknown> = Promise.allSettled([operation]).then(() => {
-      this.#pending.delete(settled);
-      if (this.#pending.size === 0) this.dependencies.ended(this);
+      this.#pendingOperations.delete(settled);
+      if (this.#pendingOperations.size === 0) this.dependencies.ended(this);
     });
-    this.#pending.add(settled);
+    this.#pendingOperations.add(settled);
     return operation;
   }
 
   /** Waits for the current operations, but at most `withinMs`. */
   async settled(withinMs: number): Promise<void> {
-    if (this.#pending.size === 0 || this.closed.aborted) return;
+    if (this.#pendingOperations.size === 0 || this.closed.aborted) return;
     const timeout = Promise.withResolvers<void>();
     const timer = this.dependencies.clock.setTimer(withinMs, timeout.resolve);
-    // Wait twice: a take whose job nobody wants any more is followed by an operation that releases it.
-    const allSettled = Promise.all(this.#pending).then(() => Promise.all(this.#pending));
+    // Wait twice: if a job is taken after its caller has stopped waiting, a second operation follows that releases the job.
+    const allSettled = Promise.all(this.#pendingOperations).then(() => Promise.all(this.#pendingOperations));
     await Promise.race([allSettled, timeout.promise]);
     timer.cancel();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.settled(CLOSE_TIMEOUT_MS);
-    this.#closed.abort();
+    this.#closeController.abort();
     this.dependencies.ended(this);
   }
 }

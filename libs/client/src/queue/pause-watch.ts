@@ -4,21 +4,20 @@ import { WatchCompactedError } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
 
 /**
- * Waits until a paused queue may have been resumed, or the signal is aborted. The caller must then read the
- * queue again. So this also returns when nobody has served the watch for some seconds.
+ * Waits until a paused queue may have been resumed, or the signal is aborted. The function also returns if no fan-out has served its watch for some seconds. So the caller must read the queue again to learn its state.
  *
- * @param pausedAt A revision at which the queue was paused.
+ * @param pausedRevision A revision at which the queue was paused.
  */
 export async function waitForResume(
-  pausedAt: number,
+  pausedRevision: number,
   { client, keys }: QueueContext,
   signal: AbortSignal,
 ): Promise<void> {
   const interrupted = new AbortController();
-  using end = new CombinedSignal([signal, interrupted.signal]);
+  using combinedSignal = new CombinedSignal([signal, interrupted.signal]);
   const options = {
-    fromRevision: pausedAt + 1,
-    signal: end.signal,
+    fromRevision: pausedRevision + 1,
+    signal: combinedSignal.signal,
     onInterrupted: () => interrupted.abort(),
   };
   try {

@@ -1,4 +1,4 @@
-/** Turns payloads into bytes, and checks them with the schema of a typed queue. */
+/** A job's payload, serialized to bytes. For a typed queue, the payload is also checked against the schema. */
 import { messageOf } from "@quorate/base";
 import { createEncoder, InvalidValueError } from "../bucket/bucket-entry";
 import { exactJson } from "../bucket/exact-json";
@@ -12,21 +12,21 @@ import { isRecord } from "../values/record";
 export interface EncodedPayload {
   /** Roughly the size of the bytes. */
   readonly size: number;
-  /** A promise only with an asynchronous schema. It rejects with an {@link InvalidValueError}. */
+  /** The serialized payload. This is a promise only if the schema is asynchronous. The promise rejects with an {@link InvalidValueError} if the payload is invalid. */
   readonly bytes: Uint8Array | Promise<Uint8Array>;
 }
 
-type Context = Pick<QueueContext, "schema" | "keys">;
+type PayloadContext = Pick<QueueContext, "schema" | "keys">;
 
 /**
  * Serializes a payload now, because the caller may mutate its object after the call.
  *
  * @throws {QuorateError} INVALID_ARGUMENT
  */
-export function encodePayload(payload: unknown, { schema, keys }: Context): EncodedPayload {
+export function encodePayload(payload: unknown, { schema, keys }: PayloadContext): EncodedPayload {
   if (schema === undefined) {
     const isJson = Array.isArray(payload) || isRecord(payload);
-    const bytes = toBytes(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
+    const bytes = toBytes(isJson ? stringifyUntypedPayload(payload, keys.name) : copyIfBytes(payload as Bytes));
     return { size: bytes.length, bytes };
   }
   const toError = (cause: unknown): Error =>
@@ -34,11 +34,11 @@ export function encodePayload(payload: unknown, { schema, keys }: Context): Enco
   const json = createEncoder(schema, payload, toError)();
   if (typeof json === "string") return encodePayload(json, { keys });
   const bytes = json.then(toBytes);
-  bytes.catch(() => undefined); // the call may fail for another reason before it waits for them
+  bytes.catch(() => undefined); // avoids an unhandled rejection if the call fails for another reason before it awaits the bytes
   return { size: Buffer.byteLength(JSON.stringify(payload)), bytes };
 }
 
-function untypedJson(payload: unknown, queue: string): string {
+function stringifyUntypedPayload(payload: unknown, queue: string): string {
   try {
     return exactJson(payload);
   } catch (error) {
@@ -47,11 +47,11 @@ function untypedJson(payload: unknown, queue: string): string {
 }
 
 /**
- * Gives a job of a typed queue its `data`.
+ * Parses a job's payload with the schema of a typed queue, and stores the result in the job's `data`.
  *
  * @throws {InvalidValueError}
  */
-export async function decodePayload(job: Job, { schema, keys }: Context): Promise<void> {
+export async function decodePayload(job: Job, { schema, keys }: PayloadContext): Promise<void> {
   try {
     Object.assign(job, { data: await readJson(schema!, job.text) });
   } catch (cause) {

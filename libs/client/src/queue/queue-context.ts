@@ -16,9 +16,9 @@ export interface QueueDependencies extends CommitDependencies {
   readonly schema?: Schema | undefined;
   /** The namespace of `client`. */
   readonly keySpace: KeySpace;
-  /** The client that has the connection. */
+  /** The root client, which owns the connection and from which all namespaces derive. */
   readonly root: object;
-  /** Returns the error of a connection that has closed for good, if it has. */
+  /** Returns the error with which the connection has closed for good, or `undefined` if there is none. */
   readonly failure: () => Error | undefined;
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
@@ -26,10 +26,7 @@ export interface QueueDependencies extends CommitDependencies {
   };
   /** The client that takes and finishes jobs. Its writes may use the headroom beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
-  /**
-   * Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held
-   * then.
-   */
+  /** Like `workerClient`, but this client still works while the connection is being closed. It is used to release the jobs that are still held at that time. */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
   /** Default: the system's scheduler. */
@@ -39,15 +36,15 @@ export interface QueueDependencies extends CommitDependencies {
   readonly expiring: Pick<ExpiringLeases, "write">;
   readonly spans: ClientSpans;
   /** Registers a resource that must be disposed of when the client is closed. */
-  readonly opened: (opened: AsyncDisposable) => void;
-  readonly ended: (ended: AsyncDisposable) => void;
+  readonly opened: (resource: AsyncDisposable) => void;
+  readonly ended: (resource: AsyncDisposable) => void;
 }
 
 /** What all parts of one queue share. */
 export interface QueueContext extends QueueDependencies {
   readonly keys: QueueKeys;
   readonly looseEnds: LooseEnds;
-  /** Lets the commits of `client` share transactions. Default: each goes alone. */
+  /** Batches several commits of `client` into one transaction. Default: each commit is sent alone. */
   readonly commits?: SharedCommits;
   readonly ttlSeconds: number;
   readonly attemptsMax: number;

@@ -13,24 +13,18 @@ import { between, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
-/**
- * Matches a queue name that would put its keys among those of another queue, whose name precedes the match.
- * Names such as `app/jobs` are too common to reject. Their keys sort after all ids of `app`, which begin with
- * digits, so that queue can leave them out.
- */
-const NESTED_PART = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
+/** Matches a queue name whose keys would lie among the keys of another queue, such as `app/ready` among those of `app`. Names such as `app/jobs` are too common to reject. Their keys sort after all job ids of `app`, which begin with digits, so the queue `app` can skip them. */
+const NESTED_QUEUE_NAME_PATTERN = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
 
 /** A job's key in `ready`. */
 export interface ReadyJob {
   readonly id: string;
   readonly revision: number;
-  /** The value of that key: a trace context, `CRASH_SUSPECT`, or empty. */
+  /** The value of the job's key in `ready`: a trace context, `CRASH_SUSPECT`, or empty. */
   readonly mark: string;
 }
 
-/**
- * The value in `ready` of a job whose worker died while it had the job. The job may have caused that crash.
- */
+/** The value of a job's key in `ready` if the job's last worker died while holding it. The job may have caused that crash. */
 export const CRASH_SUSPECT = "alone";
 
 const REASON_CHARACTERS_MAX = 1000;
@@ -41,23 +35,23 @@ const STACK_CHARACTERS_MAX = 4000;
  * languages use the same transactions.
  */
 export class QueueKeys extends QueueLayout {
-  /** An operation that finds a key if the queue is paused. */
+  /** An operation that reads the queue's pause key, which exists only while the queue is paused. */
   readonly readPause: Operation;
   readonly #isNotPaused: Condition;
 
   constructor(name: string) {
     if (typeof name !== "string" || name === "") throw invalidArgument("A queue needs a name, as a string");
-    const nested = NESTED_PART.exec(name);
-    if (nested !== null)
+    const nestedMatch = NESTED_QUEUE_NAME_PATTERN.exec(name);
+    if (nestedMatch !== null)
       throw invalidArgument(
-        `The keys of the queue "${name}" would be among those of the queue "${name.slice(0, nested.index)}", whose workers would delete its jobs. Choose another name`,
+        `The keys of the queue "${name}" would be among those of the queue "${name.slice(0, nestedMatch.index)}", whose workers would delete its jobs. Choose another name`,
       );
     super(name);
     this.readPause = operation.get(this.pauseKey, { keysOnly: true });
     this.#isNotPaused = compare.missing(this.pauseKey);
   }
 
-  /** The keys of `ready` and `taken`, which have no payloads. */
+  /** The range that covers the queue's keys in `ready` and `taken`. These keys hold the states of jobs, but no payloads. */
   get states(): KeyRange {
     return between(this.of("ready"), this.all("taken").end!);
   }
@@ -70,13 +64,10 @@ export class QueueKeys extends QueueLayout {
     return operation.range(part === "delayed" ? this.delays : this.all(part), { countOnly: true });
   }
 
-  /**
-   * Takes a job if it is still ready and the queue isn't paused, and reads it. The cluster refuses that if
-   * somebody has deleted the job's payload.
-   */
+  /** Returns the transaction that takes and reads a job, if the job is still ready and the queue isn't paused. The cluster rejects the transaction if somebody has deleted the job's payload. */
   take(job: ReadyJob, lease: bigint): TransactionPlan {
     const { id } = job;
-    const name = this.nameOf(id);
+    const nameKey = this.nameOf(id);
     return {
       conditions: [this.isReady(job), this.#isNotPaused],
       then: [
@@ -84,7 +75,7 @@ export class QueueKeys extends QueueLayout {
         operation.put(this.of("jobs", id), "", { ignoreValue: true, previous: true }),
         operation.put(this.of("taken", id), "", { lease }),
         operation.get(this.of("excused", id)),
-        ...(name === undefined ? [] : [operation.get(name)]),
+        ...(nameKey === undefined ? [] : [operation.get(nameKey)]),
       ],
       otherwise: [this.readPause],
     };
@@ -114,16 +105,12 @@ export class QueueKeys extends QueueLayout {
     return [operation.delete(this.of("taken", id)), operation.put(this.of("ready", id), value)];
   }
 
-  toDelayed(id: string, untilMs: number, value = ""): Operation[] {
-    const time = formatDueTime(untilMs);
+  toDelayed(id: string, dueTimeMs: number, value = ""): Operation[] {
+    const time = formatDueTime(dueTimeMs);
     return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
   }
 
-  /**
-   * Copies a payload between `jobs` and `dead`. A job just below the size limit of requests can't move
-   * together with the other writes of its step, so it is copied first. This request is smaller than that of
-   * its `add`.
-   */
+  /** Returns the transaction that copies a payload between `jobs` and `dead`. If a job is just below the size limit of requests, its payload doesn't fit into one transaction with the other writes that move the job. So the payload is copied first. This request is smaller than the request that added the job. */
   copy(from: StoredKey, to: string): TransactionPlan {
     const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
     return { conditions, then: [operation.put(to, from.value)], otherwise: [] };
@@ -132,18 +119,17 @@ export class QueueKeys extends QueueLayout {
   /**
    * Returns the operations that move a job to `dead`.
    *
-   * @param payload `undefined` if it is copied already. The key is still written, because a cause must have
-   *   its revision.
+   * @param payload `undefined` if the payload was copied already. The key in `dead` is still written, because it must have the same revision as the key in `causes`.
    */
   toDead(id: string, payload: Uint8Array | undefined, cause?: Cause): Operation[] {
-    const steps = [
+    const operations = [
       ...(["taken", "ready", "jobs", "excused"] as const).map((part) => operation.delete(this.of(part, id))),
       operation.put(this.of("dead", id), payload ?? "", { ignoreValue: payload === undefined }),
     ];
-    if (cause === undefined) return steps;
+    if (cause === undefined) return operations;
     const reason = cause.reason.slice(0, REASON_CHARACTERS_MAX).toWellFormed();
     const stack = cause.stack?.slice(0, STACK_CHARACTERS_MAX).toWellFormed();
-    return [...steps, operation.put(this.of("causes", id), JSON.stringify({ ...cause, reason, stack }))];
+    return [...operations, operation.put(this.of("causes", id), JSON.stringify({ ...cause, reason, stack }))];
   }
 
   protected override refusal(message: string): Error {

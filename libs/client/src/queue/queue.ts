@@ -38,15 +38,9 @@ import {
 } from "../calls/options";
 
 export const QUEUE_OPTIONS = {
-  /**
-   * Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its
-   * minimum.
-   */
+  /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises a lower value to its minimum lease TTL. */
   ttlSeconds: LEASE_SECONDS,
-  /**
-   * After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same.
-   * Default: 5.
-   */
+  /** The maximum number of attempts per job. After that the job is dead: it is kept, but not taken any more. Give all workers the same value. Default: 5. */
   attemptsMax: POSITIVE_INTEGER,
   /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
@@ -74,9 +68,9 @@ export interface QueueCounts {
 }
 
 export const JOB_LIST_OPTIONS = {
-  /** The `next` of the page before. Default: the first page. */
+  /** The cursor from the field `nextJob` of the previous page. Default: the first page. */
   after: STRING,
-  /** The most jobs of the page, up to 1,000. It also ends after 4 MiB of payloads. Default: 100. */
+  /** The maximum number of jobs in the page, up to 1,000. A page also ends after 4 MiB of payloads. Default: 100. */
   limit: option<number>(
     `a whole number from 1 to ${PAGE_JOBS_MAX}`,
     (limit) => POSITIVE_INTEGER.accepts(limit) && limit <= PAGE_JOBS_MAX,
@@ -103,24 +97,24 @@ export interface QueueTransaction<Added = Payload> {
 
 type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
 
-const QUEUE = new CallDeclaration("queue", QUEUE_OPTIONS);
+const QUEUE_CALL = new CallDeclaration("queue", QUEUE_OPTIONS);
 const ADD_OPTIONS = { ...JOB_OPTIONS, details: BOOLEAN };
-const ADD = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
-const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, {
+const ADD_CALL = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
+const ADD_IN_TRANSACTION_CALL = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, {
   guard: TXN_PART_ADVICE.guard,
 });
-const RESCHEDULE = new CallDeclaration("queue.reschedule", {
+const RESCHEDULE_CALL = new CallDeclaration("queue.reschedule", {
   delayMs: required(DELAY),
   ...GUARD_OPTIONS,
   ...WAIT_OPTIONS,
 });
-const CHANGE = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
-const checkCancelInOptions = rejectOptions("queue.in(tx).cancel", { guard: TXN_PART_ADVICE.guard });
-const PAUSE = new CallDeclaration("queue.pause or resume", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
-const LIST = new CallDeclaration("queue.list", { ...JOB_LIST_OPTIONS, ...WAIT_OPTIONS });
-const GET = new CallDeclaration("queue.get", WAIT_OPTIONS);
-const TAKE = new CallDeclaration("queue.take", WAIT_OPTIONS);
-const WORK = new CallDeclaration("queue.work", WORK_OPTIONS);
+const CHANGE_JOB_CALL = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
+const checkTransactionCancelOptions = rejectOptions("queue.in(tx).cancel", { guard: TXN_PART_ADVICE.guard });
+const PAUSE_CALL = new CallDeclaration("queue.pause or resume", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
+const LIST_CALL = new CallDeclaration("queue.list", { ...JOB_LIST_OPTIONS, ...WAIT_OPTIONS });
+const GET_CALL = new CallDeclaration("queue.get", WAIT_OPTIONS);
+const TAKE_CALL = new CallDeclaration("queue.take", WAIT_OPTIONS);
+const WORK_CALL = new CallDeclaration("queue.work", WORK_OPTIONS);
 
 const DEFAULT_TTL_SECONDS = 10;
 const DEFAULT_ATTEMPTS_MAX = 5;
@@ -139,7 +133,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** @internal */
   constructor(name: string, options: QueueOptions, dependencies: QueueDependencies) {
-    QUEUE.check(options);
+    QUEUE_CALL.check(options);
     const keys = new QueueKeys(name);
     const namespace = { root: dependencies.root, keys: dependencies.keySpace };
     registerKeyPrefixes(
@@ -148,22 +142,22 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       name,
       PARTS.map((part) => keys.of(part)),
     );
-    const warn = (id: string, attempts: number): void =>
+    const warnOfDeadJob = (id: string, attempts: number): void =>
       process.emitWarning(
         `A job was given up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}. It is kept as ${keys.of("dead", id)}`,
       );
     const { ttlSeconds = DEFAULT_TTL_SECONDS, attemptsMax = DEFAULT_ATTEMPTS_MAX, onDead } = options;
     // The callback runs in a microtask, so that an exception in it can't interrupt a step of the queue.
-    const died = (id: string, attempts: number): void =>
+    const onJobDead = (id: string, attempts: number): void =>
       dependencies.spans.inForeground(() =>
-        queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(toPublicId(id), attempts))),
+        queueMicrotask(() => (onDead === undefined ? warnOfDeadJob(id, attempts) : onDead(toPublicId(id), attempts))),
       );
     this.#context = {
       ...dependencies,
       keys,
       ttlSeconds,
       attemptsMax,
-      died,
+      died: onJobDead,
       looseEnds: new LooseEnds(dependencies),
       commits: new SharedCommits(dependencies),
     };
@@ -174,7 +168,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Adds a job at the end. It is added once, even if a response is lost.
+   * Adds a job at the end of the queue. The job is added only once, even if a response is lost.
    *
    * @param options.timeoutMs Default: 30,000.
    * @returns Its id. With `details: true`, also whether this call has added it.
@@ -190,9 +184,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     payload: Added,
     options: AddOptions & GuardOptions & WaitOptions = {},
   ): Promise<string | AddResult> {
-    ADD.check(options);
+    ADD_CALL.check(options);
     const encoded = encodePayload(payload, this.#context);
-    return toAddResult(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
+    return toAddResult(await this.#traceAdd((span) => this.#adder.add(encoded, options, span)), options);
   }
 
   /**
@@ -207,7 +201,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       options: AddOptions,
       span: ClientSpan | undefined,
     ): Promise<string | AddResult> => {
-      ADD_IN_TRANSACTION.check(options);
+      ADD_IN_TRANSACTION_CALL.check(options);
       return toAddResult(
         await this.#adder.addInTransaction(tx, encodePayload(payload, this.#context), options, span),
         options,
@@ -215,11 +209,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     };
     return {
       add: (payload: Added, options: AddOptions = {}) =>
-        trackStep(tx, () => this.#traced((span) => add(payload, options, span))),
-      cancel: (id: string, extra?: unknown) =>
+        trackStep(tx, () => this.#traceAdd((span) => add(payload, options, span))),
+      cancel: (id: string, unexpectedOptions?: unknown) =>
         trackStep(tx, () => {
-          checkCancelInOptions(extra);
-          return this.#storedJobs.jobs({}).cancelInTransaction(tx, checkedId("cancel", id));
+          checkTransactionCancelOptions(unexpectedOptions);
+          return this.#storedJobs.jobs({}).cancelInTransaction(tx, requireJobId("cancel", id));
         }),
     } as QueueTransaction<Added>;
   }
@@ -230,7 +224,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns `undefined` if it was finished or cancelled, or never added.
    */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
-    const record = await this.#storedJobs.jobs(GET.check(options)).get(checkedId("get", id));
+    const record = await this.#storedJobs.jobs(GET_CALL.check(options)).get(requireJobId("get", id));
     return record && toFoundJob(record);
   }
 
@@ -240,7 +234,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       const shownState = typeof state === "string" ? JSON.stringify(state) : describeValue(state);
       throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${shownState}`);
     }
-    const { after, limit, ...waitOptions } = LIST.check(options);
+    const { after, limit, ...waitOptions } = LIST_CALL.check(options);
     const problem = cursorProblem(state, after);
     if (problem !== undefined) throw invalidArgument(problem);
     const page = await this.#storedJobs.jobs(waitOptions).list(state, { after, limit });
@@ -256,7 +250,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async pause(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     // Use the workers' client, which may exceed the space quota: the reason for a pause may well be a full
     // store.
-    return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).pause();
+    return this.#storedJobs.jobs(PAUSE_CALL.check(options), this.#context.workerClient).pause();
   }
 
   /**
@@ -265,7 +259,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if it wasn't paused.
    */
   async resume(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).resume();
+    return this.#storedJobs.jobs(PAUSE_CALL.check(options), this.#context.workerClient).resume();
   }
 
   /**
@@ -274,7 +268,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if there is no such job, or if a worker has it.
    */
   async cancel(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#storedJobs.jobs(CHANGE.check(options)).cancel(checkedId("cancel", id));
+    return this.#storedJobs.jobs(CHANGE_JOB_CALL.check(options)).cancel(requireJobId("cancel", id));
   }
 
   /**
@@ -286,8 +280,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     id: string,
     options: { readonly delayMs: number } & WaitOptions & GuardOptions,
   ): Promise<boolean> {
-    const { delayMs, ...waitOptions } = RESCHEDULE.check(options);
-    return this.#storedJobs.jobs(waitOptions).reschedule(checkedId("reschedule", id), delayMs);
+    const { delayMs, ...waitOptions } = RESCHEDULE_CALL.check(options);
+    return this.#storedJobs.jobs(waitOptions).reschedule(requireJobId("reschedule", id), delayMs);
   }
 
   /**
@@ -310,9 +304,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler
-   * returns, its job is finished, unless it has ended the job itself. If it throws, the job is tried again
-   * later.
+   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler returns, the job is finished, unless the handler has ended the job itself. If the handler throws, the job is retried later.
    *
    * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user. UNAVAILABLE: the
    *   connection has given up.
@@ -320,7 +312,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async work(handler: (job: Taken) => unknown, options: WorkOptions = {}): Promise<void> {
     if (typeof handler !== "function")
       throw invalidArgument("work needs a function: work(async (job) => { … })");
-    WORK.check(options);
+    WORK_CALL.check(options);
     return work(handler as (job: Job) => unknown, options, this.#dispatcher, this.#context);
   }
 
@@ -343,8 +335,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
-    for await (const { jobs } of readDeadJobPages(keys, options, (part, rangeOptions) =>
-      client.range(part, rangeOptions),
+    for await (const { jobs } of readDeadJobPages(keys, options, (keyRange, rangeOptions) =>
+      client.range(keyRange, rangeOptions),
     ))
       for (const { id, dead, causes } of jobs) yield new DeadJob(id, dead, causes);
   }
@@ -356,7 +348,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if there is no such dead job.
    */
   async retry(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#storedJobs.jobs(CHANGE.check(options)).retry(checkedId("retry", id));
+    return this.#storedJobs.jobs(CHANGE_JOB_CALL.check(options)).retry(requireJobId("retry", id));
   }
 
   /**
@@ -365,7 +357,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if there is no such dead job.
    */
   async deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#storedJobs.jobs(CHANGE.check(options)).deleteDead(checkedId("deleteDead", id));
+    return this.#storedJobs.jobs(CHANGE_JOB_CALL.check(options)).deleteDead(requireJobId("deleteDead", id));
   }
 
   /** @internal Retries or deletes all jobs that are dead now. */
@@ -373,17 +365,17 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return changeAllDead(change, options, this.#storedJobs, this.#context);
   }
 
-  /** A job that doesn't fit the schema fails its own attempt, and the caller gets the next one. */
+  /** Takes the next job. If a job's payload doesn't fit the schema, that job's attempt fails, and the caller gets the following job. */
   async #take(kind: "take" | "tryTake", options: WaitOptions): Promise<Taken | undefined> {
-    TAKE.check(options);
+    TAKE_CALL.check(options);
     const job = await withDeadline(options, this.#context, async (signal) => {
       for (;;) {
-        const next = await this.#dispatcher.take(kind, signal);
-        if (next === undefined || this.#context.schema === undefined) return next;
+        const nextJob = await this.#dispatcher.take(kind, signal);
+        if (nextJob === undefined || this.#context.schema === undefined) return nextJob;
         try {
-          if (await untilAborted(fitsSchema(next, this.#context), signal)) return next;
+          if (await untilAborted(fitsSchema(nextJob, this.#context), signal)) return nextJob;
         } catch (error) {
-          void next.excuse(0);
+          void nextJob.excuse(0);
           throw error;
         }
       }
@@ -392,14 +384,14 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return job as Taken | undefined;
   }
 
-  #traced<T>(add: (span: ClientSpan | undefined) => Promise<T>): Promise<T> {
+  #traceAdd<T>(add: (span: ClientSpan | undefined) => Promise<T>): Promise<T> {
     const span = this.#context.spans.startAdd(this.#context.keys.name);
     return span === undefined ? add(span) : span.cover(() => add(span));
   }
 }
 
-function checkedId(call: string, id: string): string {
-  if (typeof id !== "string") throw invalidArgument(`${call} needs the id of a job, as a string`);
+function requireJobId(methodName: string, id: string): string {
+  if (typeof id !== "string") throw invalidArgument(`${methodName} needs the id of a job, as a string`);
   return id;
 }
 

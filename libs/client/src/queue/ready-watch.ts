@@ -28,10 +28,7 @@ export interface ReadyJobs {
 
 const JITTER_MS_MIN = 16;
 const JITTER_MS_MAX = 1000;
-/**
- * After a key in `taken` is deleted, the worker checks for abandoned jobs within this time, and not before
- * half of it.
- */
+/** A deleted key in `taken` may mean that a worker's lease has expired. After such a deletion, the worker checks for abandoned jobs at a random moment between half this time and this time. */
 const ABANDONED_CHECK_MS = 1000;
 /**
  * The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked
@@ -40,22 +37,19 @@ const ABANDONED_CHECK_MS = 1000;
 const DELAY_RECHECK_MS = 60_000;
 /** More ready jobs than this count as a backlog, and close the watch. */
 const BACKLOG_JOBS = 256;
-/**
- * With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return
- * such a job within {@link ABANDONED_CHECK_MS}.
- */
+/** With a backlog there is no watch, so a worker polls for abandoned and newly delayed jobs at this interval. The interval leaves time to requeue an abandoned job within {@link ABANDONED_CHECK_MS}. */
 const BACKLOG_READ_MS = ABANDONED_CHECK_MS / 2;
 /** How long the watch stays open while no caller wants a job. */
 const IDLE_CLOSE_MS = 10_000;
 
 export class ReadyWatch {
-  #watch: AbortController | undefined;
-  #ready = new Map<string, ReadyJob>();
+  #watchController: AbortController | undefined;
+  #readyJobsById = new Map<string, ReadyJob>();
   /** The revision of the last read, or of the last event of a ready job. */
   #revision = 0;
   /** The last read includes all events up to this revision. */
   #readRevision = 0;
-  /** True if a read may find more than the events tell. */
+  /** True if the queue must be read again, because the watch events may not show everything. */
   #needsRead = true;
   /** True while no fan-out serves the watch. */
   #isInterrupted = false;
@@ -73,50 +67,46 @@ export class ReadyWatch {
   ) {}
 
   /**
-   * Returns the cached ready jobs. `undefined` means that the worker must read them, and then call
-   * {@link update}. "backlog" means that it only knows that jobs were ready a moment ago.
+   * Returns the cached ready jobs.
    *
-   * @returns `undefined` if the worker must read, and then call {@link update}. "backlog" if it only knows
-   *   that jobs were ready a moment ago.
+   * @returns `undefined` if the worker must read the ready jobs, and then call {@link update}. "backlog" if the worker only knows that jobs were ready a moment ago.
    */
   cachedJobs(): ReadyJobs | "backlog" | undefined {
     this.#idleTimer?.cancel();
     const needsRead = this.#needsRead;
     this.#needsRead = false;
     if (needsRead) return undefined;
-    if (this.#watch === undefined)
+    if (this.#watchController === undefined)
       return this.context.clock.now() < this.#backlogUntil ? "backlog" : undefined;
     if (this.#isInterrupted) return undefined;
-    const ready = [...this.#ready.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+    const ready = [...this.#readyJobsById.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     return { ready, isComplete: true, revision: this.#revision, dueInMs: Infinity };
   }
 
-  /** Makes the next round begin with a read. */
+  /** Invalidates the cache, so that the worker reads the queue before it next takes a job. */
   invalidate(): void {
     this.#needsRead = true;
   }
 
   /** Updates the cache with the result of a read. */
-  update(read: ReadyJobs): void {
-    if (!read.isComplete) this.close();
-    if (this.#watch === undefined) {
-      const backlogMs = read.ready.length === 0 ? 0 : Math.min(BACKLOG_READ_MS, read.dueInMs);
+  update(readResult: ReadyJobs): void {
+    if (!readResult.isComplete) this.close();
+    if (this.#watchController === undefined) {
+      const backlogMs = readResult.ready.length === 0 ? 0 : Math.min(BACKLOG_READ_MS, readResult.dueInMs);
       this.#backlogUntil = this.context.clock.now() + backlogMs;
       return;
     }
-    this.#scheduleRead(read.dueInMs);
-    // Events may overtake a response.
-    if (read.revision < this.#revision) return;
-    this.#revision = this.#readRevision = read.revision;
-    this.#ready = new Map(read.ready.map((job) => [job.id, job]));
+    this.#scheduleRead(readResult.dueInMs);
+    // Watch events may overtake the response to a read, so ignore a result that is older than the cache.
+    if (readResult.revision < this.#revision) return;
+    this.#revision = this.#readRevision = readResult.revision;
+    this.#readyJobsById = new Map(readResult.ready.map((job) => [job.id, job]));
   }
 
-  /**
-   * Removes jobs that this worker has taken, or has found to be no longer ready. Their events may come later.
-   */
+  /** Removes from the cache the jobs that this worker has taken, or has found to be no longer ready. The watch events for these jobs may come later. */
   forget(jobs: readonly ReadyJob[]): void {
     for (const { id, revision } of jobs)
-      if (this.#ready.get(id)?.revision === revision) this.#ready.delete(id);
+      if (this.#readyJobsById.get(id)?.revision === revision) this.#readyJobsById.delete(id);
   }
 
   recordWonRace(): void {
@@ -136,10 +126,10 @@ export class ReadyWatch {
   async wait(view: ReadyJobs, signal: AbortSignal): Promise<boolean> {
     if (!view.isComplete) this.invalidate();
     if (signal.aborted || this.#needsRead) return false;
-    if (this.#watch === undefined) void this.#open(view);
+    if (this.#watchController === undefined) void this.#openWatch(view);
     this.#scheduleRead(view.dueInMs);
-    const old = new Map(view.ready.map(({ id, revision }) => [id, revision]));
-    const newJobs = [...this.#ready.values()].filter(({ id, revision }) => old.get(id) !== revision);
+    const knownRevisionById = new Map(view.ready.map(({ id, revision }) => [id, revision]));
+    const newJobs = [...this.#readyJobsById.values()].filter(({ id, revision }) => knownRevisionById.get(id) !== revision);
     const waiter: Waiter = {
       ...Promise.withResolvers<void>(),
       newJobIds: new Set(),
@@ -163,23 +153,23 @@ export class ReadyWatch {
 
   /** Called when nobody wants a job for now. */
   markIdle(): void {
-    if (this.#watch !== undefined)
+    if (this.#watchController !== undefined)
       this.#idleTimer = this.context.clock.setTimer(IDLE_CLOSE_MS, () => this.close());
   }
 
   close(): void {
-    this.#ready.clear();
-    if (this.#watch === undefined) return;
-    this.#watch.abort();
+    this.#readyJobsById.clear();
+    if (this.#watchController === undefined) return;
+    this.#watchController.abort();
     this.#scheduledRead?.timer.cancel();
     this.#idleTimer?.cancel();
-    this.#watch = this.#scheduledRead = undefined;
+    this.#watchController = this.#scheduledRead = undefined;
     this.#wakeToRead();
   }
 
-  async #open(view: ReadyJobs): Promise<void> {
+  async #openWatch(view: ReadyJobs): Promise<void> {
     const { client, keys } = this.context;
-    const watch = (this.#watch = new AbortController());
+    const watch = (this.#watchController = new AbortController());
     this.#revision = 0;
     this.update({ ...view, isComplete: true });
     const options = {
@@ -193,14 +183,14 @@ export class ReadyWatch {
     };
     try {
       for await (const event of client.watch([keys.delays, keys.states], options))
-        if (this.#watch === watch && event.revision > this.#readRevision) this.#apply(event);
+        if (this.#watchController === watch && event.revision > this.#readRevision) this.#applyEvent(event);
     } catch (error) {
-      if (this.#watch === watch && !(error instanceof WatchCompactedError)) this.#waiter?.reject(error);
+      if (this.#watchController === watch && !(error instanceof WatchCompactedError)) this.#waiter?.reject(error);
     }
-    if (this.#watch === watch) this.close();
+    if (this.#watchController === watch) this.close();
   }
 
-  #apply({ type, keyValue, revision }: WatchEvent): void {
+  #applyEvent({ type, keyValue, revision }: WatchEvent): void {
     const { keys, wallClock } = this.context;
     this.#isInterrupted = false;
     if (keys.idOf("delayed", keyValue) !== undefined) {
@@ -208,10 +198,10 @@ export class ReadyWatch {
     } else if (keys.idOf("ready", keyValue) !== undefined) {
       const job = keys.readyJobOf(keyValue);
       this.#revision = revision;
-      if (type === "put") this.#ready.set(job.id, job);
-      else this.#ready.delete(job.id);
+      if (type === "put") this.#readyJobsById.set(job.id, job);
+      else this.#readyJobsById.delete(job.id);
       this.#updateWaiter(job.id, type === "put");
-      if (this.#ready.size > BACKLOG_JOBS) this.close();
+      if (this.#readyJobsById.size > BACKLOG_JOBS) this.close();
     }
     // A deleted key in `taken` may mean a finished job or an expired lease. Only a read can tell.
     else if (
@@ -242,11 +232,11 @@ export class ReadyWatch {
     else waiter.timer = clock.setTimer(remainingMs, wake);
   }
 
-  #scheduleRead(ms: number): void {
+  #scheduleRead(dueInMs: number): void {
     const { clock } = this.context;
-    const delayMs = Math.min(DELAY_RECHECK_MS, Math.max(1, ms));
+    const delayMs = Math.min(DELAY_RECHECK_MS, Math.max(1, dueInMs));
     const dueAt = clock.now() + delayMs;
-    if (ms === Infinity || dueAt >= (this.#scheduledRead?.at ?? Infinity)) return;
+    if (dueInMs === Infinity || dueAt >= (this.#scheduledRead?.at ?? Infinity)) return;
     this.#scheduledRead?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#scheduledRead = undefined;
@@ -264,7 +254,7 @@ export class ReadyWatch {
 interface Waiter extends PromiseWithResolvers<void> {
   /** The ids of the ready jobs that are new to the worker. */
   readonly newJobIds: Set<string>;
-  /** When the first new job was seen. `delayMs` is the jitter for which the worker leaves it to others. */
+  /** When the first new job was seen. The worker then waits for the random jitter `delayMs`, so that another worker may take the job first. */
   readyAt: number;
   delayMs: number;
   timer: Timer | undefined;

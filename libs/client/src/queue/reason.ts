@@ -2,10 +2,7 @@ import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
 import { ignoreErrors } from "../calls/traces";
 
-/**
- * Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter
- * may throw itself.
- */
+/** Returns a description of any value that a job handler may throw. Several formats are tried, because a plain object has no useful string form, and a getter may throw. */
 export function describeThrown(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
   for (const format of [toText, inspect]) {
     try {

@@ -1,16 +1,13 @@
 /**
- * Prevents jobs that are released again and again from starving the others.
+ * Prevents jobs that are released again and again from starving the other jobs.
  *
- * A released job keeps its position and its attempts, so a worker that always takes the first ready job could
- * cycle among a few released ones forever. Moving them to the end would change their ids, which define their
- * position. So the worker alternates instead: after a job is released a second time, it takes one job that it
- * has never released. Then it continues after the job that it released last.
+ * A released job keeps its position and its attempts, so a worker that always takes the first ready job could cycle among a few released jobs forever. Moving such jobs to the end would change their ids, which define their position. So the worker alternates instead: after a job is released a second time, the worker takes one job that it has never released. Then the worker continues after the job that it released last.
  */
 export class StarvationGuard {
   /** The highest id that was released. */
   #highestReleasedId = "";
   #isNewJobDue = false;
-  #resumeAfter: string | undefined;
+  #resumeAfterId: string | undefined;
 
   released(id: string): void {
     if (id > this.#highestReleasedId) {
@@ -18,7 +15,7 @@ export class StarvationGuard {
       return;
     }
     this.#isNewJobDue = true;
-    if (id > (this.#resumeAfter ?? "")) this.#resumeAfter = id;
+    if (id > (this.#resumeAfterId ?? "")) this.#resumeAfterId = id;
   }
 
   /**
@@ -26,9 +23,9 @@ export class StarvationGuard {
    * again if no job follows that id.
    */
   nextCursor(): string | undefined {
-    const after = this.#isNewJobDue ? this.#highestReleasedId : this.#resumeAfter;
+    const cursorId = this.#isNewJobDue ? this.#highestReleasedId : this.#resumeAfterId;
     if (this.#isNewJobDue) this.#isNewJobDue = false;
-    else this.#resumeAfter = undefined;
-    return after;
+    else this.#resumeAfterId = undefined;
+    return cursorId;
   }
 }

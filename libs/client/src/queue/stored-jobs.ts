@@ -9,7 +9,7 @@ import type { QueueContext } from "./queue-context";
 
 /** The keys of a dead job. */
 export interface DeadKeys {
-  /** The id in these keys. */
+  /** The job's internal id, which these keys contain. */
   readonly id: string;
   readonly dead: KeyValue;
   readonly causes: KeyValue | undefined;
@@ -28,14 +28,11 @@ const NO_KEYS = {
 interface NewJob {
   readonly delayMs?: number | undefined;
   readonly traceparent: string | undefined;
-  /** See `Excused.after`. */
+  /** The id of an earlier job that must end before this job starts. See `Excused.after`. */
   readonly after?: string | undefined;
 }
 
-/**
- * The job or key that keeps a chosen id in use. `liveId` is missing if the id is only remembered in `ids`, or
- * is the unique id of a job.
- */
+/** The job or key that keeps a caller-chosen id in use. `liveId` is the stored id of the job. It is missing if the chosen id is only remembered in `ids`, or is the unique id of a job. */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -53,7 +50,7 @@ export class StoredJobs {
   /**
    * Returns the operations on the stored jobs, for one call.
    *
-   * @param client Default: the application's.
+   * @param client The client that sends the requests. Default: the application's client.
    */
   jobs(options: WaitOptions & GuardOptions, client = this.context.client): QueueJobs {
     return new QueueJobs(
@@ -75,18 +72,17 @@ export class StoredJobs {
     { delayMs = 0, traceparent = "", after }: NewJob,
   ): void {
     const { keys } = this.context;
-    const name = keys.nameOf(id);
+    const nameKey = keys.nameOf(id);
     tx.put(keys.of("jobs", id), value);
-    if (name !== undefined) tx.put(name, id);
+    if (nameKey !== undefined) tx.put(nameKey, id);
     if (after !== undefined) tx.put(keys.of("excused", id), JSON.stringify({ takes: 0, after }));
     this.#changes.enqueue(tx, id, delayMs, traceparent);
   }
 
   /**
-   * Finds what keeps an id in use: a live job that has it, or any job that had it recently. A dead job holds
-   * a chosen id no longer than a finished one, or a nightly job that has died once would never run again.
+   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job holds a caller-chosen id no longer than a finished job does. Otherwise a nightly job that has died once would never run again.
    *
-   * @param finishingJobKey The key in `jobs` of a job that doesn't count.
+   * @param finishingJobKey The key in `jobs` of the job that this transaction finishes. That job doesn't count as a holder.
    */
   async findIdHolder(
     tx: Transaction,
@@ -94,23 +90,20 @@ export class StoredJobs {
     finishingJobKey: string | undefined,
   ): Promise<IdHolder | undefined> {
     const { keys } = this.context;
-    // The id may also be the `jobId` of a failed `add`, which means that very job.
-    const [job, dead, remembered, name] = await Promise.all([
+    // The id may also be the unique `jobId` from the error of a failed `add`, so look it up directly in `jobs` and `dead` too.
+    const [job, dead, rememberedId, nameKeyValue] = await Promise.all([
       tx.get(keys.of("jobs", id)),
       tx.get(keys.of("dead", id)),
       tx.get(keys.of("ids", id)),
       tx.get(keys.of("names", escapedId(id))),
     ]);
-    if ((job ?? dead ?? remembered) !== undefined) return {};
+    if ((job ?? dead ?? rememberedId) !== undefined) return {};
     const isLive =
-      keys.of("jobs", name?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, name));
-    return isLive ? { liveId: name!.text } : undefined;
+      keys.of("jobs", nameKeyValue?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, nameKeyValue));
+    return isLive ? { liveId: nameKeyValue!.text } : undefined;
   }
 
-  /**
-   * Returns the id in the keys of the job, if a worker has it. The key in `taken` of a delayed job has no
-   * lease.
-   */
+  /** Returns the stored id of the job that holds a chosen id, if a worker is running that job. A delayed job also has a key in `taken`, but that key has no lease. */
   async runningJobId(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
     const taken = liveId === undefined ? undefined : await tx.get(this.context.keys.of("taken", liveId));
     return (taken?.lease ?? 0n) === 0n ? undefined : liveId;

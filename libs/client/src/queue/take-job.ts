@@ -1,7 +1,7 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision
+ * A take needs no commit marker. It compares the revision of the job's key in `readyKey`, and that revision
  * never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it
  * checks whether its own lease has got the job.
  */
@@ -20,34 +20,32 @@ import type { WorkerLease } from "./worker-lease";
 
 export interface TakeResult {
   readonly job?: Job;
-  /** True if the job's key in `ready` no longer has the revision that was read. */
+  /** True if the job's key in `readyKey` no longer has the revision that was read. */
   readonly isNoLongerReady: boolean;
   /** True if the take's response was lost. If the job is still ready, it then has a new revision. */
   readonly wasResponseLost?: true;
+  /** True if no job was taken because the queue is paused. */
   readonly isPaused?: true;
-  /** Why the take has failed. */
+  /** The error with which taking the job has failed. */
   readonly error?: unknown;
 }
 
 /** Runs operations as one transaction, and retries until the cluster responds. */
-type RunOperations = (
+type CommitOperations = (
   ...operations: Operation[]
 ) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/**
- * Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because
- * the worker can only give the attempt back if it knows of the take.
- */
+/** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can refund the job's attempt only if it knows that it took the job. */
 export async function takeJob(
-  ready: ReadyJob,
+  readyJob: ReadyJob,
   lease: WorkerLease,
   context: QueueContext,
 ): Promise<TakeResult> {
-  const { client, keys, looseEnds } = context;
+  const { client, keys, looseEnds: pendingOperations } = context;
   try {
-    const response = await commitPlan(client, keys.take(ready, lease.id), {
+    const response = await commitPlan(client, keys.take(readyJob, lease.id), {
       ...stepOptions(),
-      signal: looseEnds.closed,
+      signal: pendingOperations.closed,
     });
     if (!response.succeeded)
       return rangeCount(response.results[0]) > 0
@@ -55,38 +53,38 @@ export async function takeJob(
         : { isNoLongerReady: true };
     return {
       isNoLongerReady: true,
-      job: new Job(parseTakeResults(response.results, response.revision, ready), lease, context),
+      job: new Job(parseTakeResults(response.results, response.revision, readyJob), lease, context),
     };
   } catch (error) {
-    if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);
+    if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, readyJob, lease, context);
   }
   try {
-    const takenKeys = await findTake(ready, lease, context);
+    const takenKeys = await resolveLostTake(readyJob, lease, context);
     return {
       isNoLongerReady: true,
       wasResponseLost: true,
       ...(takenKeys && { job: new Job(takenKeys, lease, context) }),
     };
   } catch (error) {
-    lease.end(error); // it may hold a job that nobody knows of
+    lease.end(error); // the lease may hold the job without this worker knowing
     return { isNoLongerReady: true, wasResponseLost: true };
   }
 }
 
-/** Reads the results of `QueueKeys.take`. */
+/** Extracts the job's keys from the results of the transaction that `QueueKeys.take` builds. */
 function parseTakeResults(
   results: readonly OperationResult[],
   revision: number,
-  { mark }: ReadyJob,
+  { mark: readyValue }: ReadyJob,
 ): TakenKeys {
-  const [, job, , excused, name] = results;
-  const { key, value, createRevision, version } = (job as Extract<OperationResult, { kind: "put" }>)
+  const [, jobResult, , excusedResult, nameResult] = results;
+  const { key, value, createRevision, version } = (jobResult as Extract<OperationResult, { kind: "put" }>)
     .previous!;
   return {
     job: new KeyValue({ key, value, createRevision, modRevision: revision, version: version + 1, lease: 0n }),
-    excused: keysRead(excused)[0],
-    name: keysRead(name)[0],
-    mark,
+    excused: keysRead(excusedResult)[0],
+    name: keysRead(nameResult)[0],
+    mark: readyValue,
   };
 }
 
@@ -94,26 +92,26 @@ async function handleRejectedTake(
   error: QuorateError,
   { id }: ReadyJob,
   lease: WorkerLease,
-  { client, keys, looseEnds }: QueueContext,
+  { client, keys, looseEnds: pendingOperations }: QueueContext,
 ): Promise<TakeResult> {
   if (error.code === "NOT_FOUND") lease.end(error);
   if (lease.over.aborted) return { isNoLongerReady: false };
   if (isTemporary(error) || isExhausted(error)) return { isNoLongerReady: false, error };
-  // Somebody may have deleted the payload, and left the rest of the job.
+  // Somebody may have deleted the job's payload and left its other keys. If so, delete the key in `readyKey` too.
   const conditions = [compare.missing(keys.of("jobs", id))];
   const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
-  const response = await commitPlan(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
+  const response = await commitPlan(client, plan, { signal: pendingOperations.closed }).catch(() => undefined);
   return response?.succeeded === true ? { isNoLongerReady: true } : { isNoLongerReady: false, error };
 }
 
-/** Finds out whether a take whose response was lost has got its job. */
-async function findTake(
+/** Finds out whether this worker has taken the job, after the response to the taking transaction was lost. */
+async function resolveLostTake(
   job: ReadyJob,
   lease: WorkerLease,
-  { closingClient, keys, clock, looseEnds }: QueueContext,
+  { closingClient, keys, clock, looseEnds: pendingOperations }: QueueContext,
 ): Promise<TakenKeys | undefined> {
-  const signal = looseEnds.closed;
-  const run: RunOperations = (...then) =>
+  const signal = pendingOperations.closed;
+  const commit: CommitOperations = (...then) =>
     retryWithBackoff(
       (attempts) =>
         commitPlan(
@@ -123,50 +121,47 @@ async function findTake(
         ),
       { clock, signal, shouldRetry: (error) => isTemporary(error) || isBusy(error) },
     );
-  const ready = keys.of("ready", job.id);
-  const then = [operation.put(ready, "", { ignoreValue: true })];
+  const readyKey = keys.of("ready", job.id);
+  const then = [operation.put(readyKey, "", { ignoreValue: true })];
   const otherwise = [operation.get(keys.of("taken", job.id))];
-  const { results, revision: now } = await run(
+  const { results, revision: currentRevision } = await commit(
     operation.txn({ conditions: [keys.isReady(job)], then, otherwise }),
   );
   let [taken] = keysRead(results[0]);
   let revision = 0;
-  const read = (part: "jobs" | "taken" | "excused"): Operation =>
+  const readPart = (part: "jobs" | "taken" | "excused"): Operation =>
     operation.get(keys.of(part, job.id), { revision });
-  // The end of the lease has deleted its keys in `taken`, so they are read at the revision of the take.
+  // When the lease ended, its keys in `taken` were deleted. So read them at the revision at which the job was taken.
   if (!lease.isAlive && !hasSucceeded(results[0])) {
-    revision = await findFirstChange(ready, job.revision, now, run);
-    [taken] = keysRead((await run(read("taken"))).results[0]);
+    revision = await findFirstChange(readyKey, job.revision, currentRevision, commit);
+    [taken] = keysRead((await commit(readPart("taken"))).results[0]);
   }
   if (taken?.lease !== lease.id) return undefined;
-  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map(
+  const [stored, excused] = (await commit(readPart("jobs"), readPart("excused"))).results.map(
     (result) => keysRead(result)[0],
   );
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/**
- * Finds by binary search the first uncompacted revision up to `now` at which the key no longer had the
- * revision `writtenAt`.
- */
+/** Returns the first uncompacted revision, up to `currentRevision`, at which the key's mod revision was no longer `writtenRevision`. Uses binary search. */
 async function findFirstChange(
   key: string,
-  writtenAt: number,
-  now: number,
-  run: RunOperations,
+  writtenRevision: number,
+  currentRevision: number,
+  commit: CommitOperations,
 ): Promise<number> {
-  let before = writtenAt;
-  let after = now;
-  while (after - before > 1) {
-    const revision = Math.floor((before + after) / 2);
-    const hasChanged = await run(operation.get(key, { revision })).then(
-      ({ results }) => keysRead(results[0])[0]?.modRevision !== writtenAt,
+  let lastUnchangedRevision = writtenRevision;
+  let firstChangedRevision = currentRevision;
+  while (firstChangedRevision - lastUnchangedRevision > 1) {
+    const revision = Math.floor((lastUnchangedRevision + firstChangedRevision) / 2);
+    const hasChanged = await commit(operation.get(key, { revision })).then(
+      ({ results }) => keysRead(results[0])[0]?.modRevision !== writtenRevision,
       () => false,
     );
-    if (hasChanged) after = revision;
-    else before = revision;
+    if (hasChanged) firstChangedRevision = revision;
+    else lastUnchangedRevision = revision;
   }
-  return after;
+  return firstChangedRevision;
 }
 
 function hasSucceeded(result: OperationResult | undefined): boolean {

@@ -22,12 +22,9 @@ export type TakeOutcome =
   | ({ readonly kind: "failed"; readonly delayMs: number } & JobFailure)
   /** The handler says that no further attempt will help. */
   | ({ readonly kind: "given-up" } & JobFailure)
-  /** Another worker has found the job abandoned. */
+  /** The job's worker has died: another worker has found the job abandoned. */
   | { readonly kind: "crashed" }
-  /**
-   * The job is not to blame, so the attempt doesn't count. A job that was suspected of an earlier crash stays
-   * suspect. `isClose` means that the client was closed, which is excused only once per job.
-   */
+  /** The attempt is excused: the job is not to blame, so the attempt doesn't count. A job that was suspected of an earlier crash stays a suspect. `isClientClose` means that the attempt ended because the client was closed, which is excused only once per job. */
   | {
       readonly kind: "excused";
       readonly delayMs: number;
@@ -35,9 +32,9 @@ export type TakeOutcome =
       readonly isClose?: boolean;
     };
 
-/** One worker's hold on a job, identified by the revision at which it took the job. */
+/** One worker's hold on a job, identified by the revision at which the worker took the job. */
 export interface Take {
-  /** The id in the job's keys. */
+  /** The job's internal id, which its keys contain. */
   readonly id: string;
   readonly revision: number;
   /** The trace context of the job's `add`. */
@@ -56,23 +53,19 @@ export interface TakeOutcomeInput {
 export interface TakeOutcomeWrites {
   /** The operations to commit if the job's keys are unchanged. */
   readonly then: readonly Operation[];
-  /** Set if the job moves to `dead`: the number of attempts that it has had. */
+  /** Set if the job moves to `dead`: the number of attempts that the job has had. */
   readonly deadAfterAttempts?: number;
   readonly isDelayed?: boolean;
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/**
- * How many revisions of excused takes a job remembers, to detect duplicates. A worker resends an excuse only
- * until it has a response, so few are in flight for one job.
- */
+/** A job remembers the revisions of its excused attempts (those that don't count against it), to detect duplicates. This is the maximum number of remembered revisions. A worker resends an excuse only until it gets a response, so few excuses are in flight for one job. */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /**
- * Computes the writes that end a take. Returns `undefined` if there is nothing to write, for example because
- * an earlier call has written it.
+ * Computes the writes that end a worker's hold on a job.
  *
- * @returns `undefined` if there is nothing to write, for example because an earlier call has written it.
+ * @returns `undefined` if there is nothing to write, for example because an earlier call has written the outcome.
  */
 export function planTakeOutcome(
   outcome: TakeOutcome,
@@ -81,18 +74,18 @@ export function planTakeOutcome(
   input: TakeOutcomeInput,
 ): TakeOutcomeWrites | undefined {
   const { jobs: job, ready, taken } = jobKeys;
-  const { keys, attemptsMax, now, isQuotaFull: isFrugal } = input;
+  const { keys, attemptsMax, now, isQuotaFull } = input;
   if (job === undefined)
     return outcome.kind === "excused" ? planRevival(take, outcome.isClose, jobKeys, input) : undefined;
-  const excused = parseExcused(job, jobKeys.excused);
-  const isLastTake = job.modRevision === take.revision;
-  const isAbandoned = isLastTake && ready === undefined && taken === undefined;
-  const isUnresolved = isAbandoned || taken?.modRevision === take.revision;
-  const isRequeued = isLastTake && ready !== undefined;
-  const traceparent = isFrugal ? undefined : take.traceparent;
+  const excusedRecord = parseExcused(job, jobKeys.excused);
+  const isLatestTake = job.modRevision === take.revision;
+  const isAbandoned = isLatestTake && ready === undefined && taken === undefined;
+  const isTakeUnresolved = isAbandoned || taken?.modRevision === take.revision;
+  const isRequeued = isLatestTake && ready !== undefined;
+  const traceparent = isQuotaFull ? undefined : take.traceparent;
   const requeue = (delayMs: number, isSuspect: boolean): TakeOutcomeWrites => {
-    const readyValue = isSuspect && !isFrugal ? CRASH_SUSPECT : (traceparent ?? "");
-    if (delayMs <= 0 || isFrugal) return { then: keys.toReady(take.id, readyValue) };
+    const readyValue = isSuspect && !isQuotaFull ? CRASH_SUSPECT : (traceparent ?? "");
+    if (delayMs <= 0 || isQuotaFull) return { then: keys.toReady(take.id, readyValue) };
     const then = [
       operation.delete(keys.of("ready", take.id)),
       ...keys.toDelayed(take.id, now + delayMs, readyValue),
@@ -101,25 +94,25 @@ export function planTakeOutcome(
   };
 
   if (outcome.kind === "excused") {
-    const updated = withExcuse(excused, take, outcome.isClose);
-    // After a restore, the store may not have that take.
-    if (updated === undefined || job.modRevision < take.revision || updated.takes >= job.version)
+    const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClose);
+    // After the store was restored from a backup, it may have no record that the job was taken.
+    if (updatedExcusedRecord === undefined || job.modRevision < take.revision || updatedExcusedRecord.takes >= job.version)
       return undefined;
-    const waiting = requeue(outcome.delayMs, outcome.isSuspect);
-    if (isFrugal) return isUnresolved ? waiting : undefined;
-    const excuse = putExcused(keys, take.id, updated);
-    return isUnresolved || isRequeued ? { ...waiting, then: [...waiting.then, excuse] } : { then: [excuse] };
+    const requeueWrites = requeue(outcome.delayMs, outcome.isSuspect);
+    if (isQuotaFull) return isTakeUnresolved ? requeueWrites : undefined;
+    const putExcuse = putExcused(keys, take.id, updatedExcusedRecord);
+    return isTakeUnresolved || isRequeued ? { ...requeueWrites, then: [...requeueWrites.then, putExcuse] } : { then: [putExcuse] };
   }
 
-  const mustApply =
-    outcome.kind === "crashed" ? isAbandoned : isUnresolved || (isRequeued && outcome.kind === "given-up");
-  if (!mustApply) return undefined;
+  const mustApplyOutcome =
+    outcome.kind === "crashed" ? isAbandoned : isTakeUnresolved || (isRequeued && outcome.kind === "given-up");
+  if (!mustApplyOutcome) return undefined;
   const attempts = countAttempts(job, jobKeys.excused);
   if (outcome.kind === "failed" && attempts < attemptsMax) return requeue(outcome.delayMs, false);
   if (outcome.kind === "crashed" && attempts < attemptsMax) {
-    const saveTrace =
-      traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
-    return { then: [...requeue(0, true).then, ...saveTrace] };
+    const saveTraceOperations =
+      traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excusedRecord, traceparent })];
+    return { then: [...requeue(0, true).then, ...saveTraceOperations] };
   }
   const { reason, stack }: JobFailure = outcome.kind === "crashed" ? { reason: CRASH_REASON } : outcome;
   const cause = {
@@ -127,54 +120,50 @@ export function planTakeOutcome(
     stack,
     time: new Date(now).toISOString(),
     attempts,
-    traceparent: traceparent ?? excused.traceparent,
-    ...(outcome.kind !== "given-up" && { excused }),
+    traceparent: traceparent ?? excusedRecord.traceparent,
+    ...(outcome.kind !== "given-up" && { excused: excusedRecord }),
   };
   const payload = hasPayloadCopy(jobKeys) ? undefined : job.value;
-  return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), deadAfterAttempts: attempts };
+  return { then: keys.toDead(take.id, payload, isQuotaFull ? undefined : cause), deadAfterAttempts: attempts };
 }
 
-/**
- * Revives a dead job that ran out of attempts only because this take was counted. Its other attempts still
- * count.
- */
+/** Requeues a dead job that ran out of attempts only because an attempt was counted that is now excused. The job's other attempts still count. */
 function planRevival(
   take: Take,
-  isClose: boolean | undefined,
+  isClientClose: boolean | undefined,
   { dead, causes }: JobKeys,
-  { keys, isQuotaFull: isFrugal }: TakeOutcomeInput,
+  { keys, isQuotaFull }: TakeOutcomeInput,
 ): TakeOutcomeWrites | undefined {
   const cause = dead && parseCause(dead, causes);
-  const updated = cause?.excused && withExcuse(cause.excused, take, isClose);
-  if (dead === undefined || updated === undefined) return undefined;
+  const updatedExcusedRecord = cause?.excused && withExcuse(cause.excused, take, isClientClose);
+  if (dead === undefined || updatedExcusedRecord === undefined) return undefined;
   const { id } = take;
   const then = [
     operation.delete(keys.of("dead", id)),
     operation.delete(keys.of("causes", id)),
     operation.put(keys.of("jobs", id), dead.value),
-    operation.put(keys.of("ready", id), isFrugal ? "" : (take.traceparent ?? "")),
+    operation.put(keys.of("ready", id), isQuotaFull ? "" : (take.traceparent ?? "")),
   ];
-  if (!isFrugal) then.push(putExcused(keys, id, { ...updated, takes: 1 - cause!.attempts }));
+  if (!isQuotaFull) then.push(putExcused(keys, id, { ...updatedExcusedRecord, takes: 1 - cause!.attempts }));
   return { then };
 }
 
 /**
- * Adds a take to the job's record of excused takes. Returns `undefined` if it is excused already, or if
- * `retry` has reset the attempts since.
+ * Adds an attempt to the job's record of excused attempts, which are those that don't count against the job.
  *
- * @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since.
+ * @returns The new record. `undefined` if the attempt is excused already, or if `retry` has reset the job's attempts since.
  */
 function withExcuse(
   { takes, revisions, since, wasClosed, traceparent, after }: Excused,
   { revision }: Take,
-  isClose = false,
+  isClientClose = false,
 ): Excused | undefined {
   if (revision < since || revisions.includes(revision)) return undefined;
   return {
     takes: takes + 1,
     revisions: [...revisions, revision].slice(-EXCUSED_REVISIONS_MAX),
     since,
-    wasClosed: isClose || wasClosed,
+    wasClosed: isClientClose || wasClosed,
     traceparent,
     after,
   };

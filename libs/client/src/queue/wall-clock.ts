@@ -1,13 +1,10 @@
 import type { Clock } from "@quorate/base";
 
-const offsets = new WeakMap<Clock, number>();
+const epochOffsetByClock = new WeakMap<Clock, number>();
 
-/**
- * Returns a function that gives the milliseconds since 1970. With a test's clock, time passes on that clock,
- * and is the same for all its clients.
- */
+/** Returns a function that gives the milliseconds since 1970. If a test passes its own clock, time advances with that clock, and all clients that share the clock see the same time. */
 export function createWallClock(clock: Clock | undefined): () => number {
   if (clock === undefined) return Date.now;
-  const offset = offsets.getOrInsert(clock, Date.now() - clock.now());
+  const offset = epochOffsetByClock.getOrInsert(clock, Date.now() - clock.now());
   return () => offset + clock.now();
 }

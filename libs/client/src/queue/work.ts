@@ -20,19 +20,13 @@ import {
 } from "../calls/options";
 
 export const WORK_OPTIONS = {
-  /** The jobs that are worked on at once. Default: 1. */
+  /** The number of jobs that are worked on at once. Default: 1. */
   concurrency: POSITIVE_INTEGER,
-  /** Stops taking jobs. `work` resolves when each job that it took is finished or released. */
+  /** When this signal is aborted, `work` stops taking jobs. `work` resolves once each job that it took is finished or released. */
   signal: SIGNAL,
-  /**
-   * The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed.
-   * Default: no limit.
-   */
+  /** The time limit of a handler in milliseconds. After that time `job.lost` is aborted, and the attempt has failed. Default: no limit. */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /**
-   * Milliseconds until a job whose handler threw is taken again. They double with each attempt, up to a
-   * minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes.
-   */
+  /** The delay in milliseconds before a job whose handler threw is retried. A given delay doubles with each attempt, up to a minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes. */
   retryDelayMs: DELAY,
   /**
    * Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a
@@ -42,14 +36,11 @@ export const WORK_OPTIONS = {
 };
 export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
 
-/** The default retry backoff. With the default of five attempts, a job survives an outage of 85 s. */
+/** The default retry backoff. With the default of five attempts, a job survives an outage of 1 + 4 + 16 + 64 = 85 s. */
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
 const WARNING_CHARACTERS_MAX = 1000;
 const CUSTOM_RETRY_DELAY_MS_MAX = 60_000;
-/**
- * The most failed jobs that a worker holds until their retry while it works on others. It does so only if a
- * quota leaves no space to store the delay.
- */
+/** If a quota leaves no space to store a failed job's retry delay, the worker holds the job until the retry, and works on other jobs meanwhile. This is the maximum number of jobs that are held in this way. */
 const PENDING_RETRIES_MAX = 100;
 
 /** Calls `handler` with one job after another, in `concurrency` loops. */
@@ -59,11 +50,10 @@ export async function work(
   dispatcher: JobDispatcher,
   context: QueueContext,
 ): Promise<void> {
-  const { clock, keys, looseEnds, ttlSeconds, schema } = context;
+  const { clock, keys, looseEnds: pendingOperations, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak
-  // its context to the next one.
+  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak its context to the next job's handler.
   const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
     await decodePayload(job, context);
@@ -75,31 +65,28 @@ export async function work(
     retryDelayMs === undefined
       ? DEFAULT_BACK_OFF
       : { firstMs: Math.max(0, retryDelayMs), maxMs: CUSTOM_RETRY_DELAY_MS_MAX };
-  const failed = new AbortController();
-  using stop = new CombinedSignal(signal === undefined ? [failed.signal] : [failed.signal, signal]);
-  setMaxListeners(0, stop.signal);
+  const failureController = new AbortController();
+  using stopping = new CombinedSignal(signal === undefined ? [failureController.signal] : [failureController.signal, signal]);
+  setMaxListeners(0, stopping.signal);
   const pendingRetries = new Set<Promise<void>>();
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
     const delayMs = backOffMs(backOff, job.attempt);
-    const endAttempt = (ms: number): Promise<boolean> =>
-      job.isOutage(error) ? job.excuse(ms) : job.fail(error, ms);
+    const endAttempt = (retryDelayMs: number): Promise<boolean> =>
+      job.isOutage(error) ? job.excuse(retryDelayMs) : job.fail(error, retryDelayMs);
     if (await endAttempt(delayMs)) return;
-    using interrupted = new CombinedSignal([stop.signal, job.lost]);
+    using interrupted = new CombinedSignal([stopping.signal, job.lost]);
     await delay(clock, delayMs, interrupted.signal).catch(() => undefined);
     await endAttempt(0);
   }
 
-  /**
-   * Runs the handler with its timeout. Nothing can stop a handler that has timed out, but it can't finish its
-   * job, and the next job doesn't wait for it.
-   */
+  /** Runs the handler with its timeout. A handler that has timed out can't be stopped. But it can't finish its job any more, and the next job doesn't wait for it. */
   async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
     // A handler that waits for the cluster, or for space in the store, isn't slow, so its timeout restarts.
-    const startTimer = (ms: number): void => {
-      timer = clock.setTimer(ms, () =>
-        job.waitsForCluster || (job.waitsForRoom && !stop.signal.aborted) ? startTimer(ms) : job.timeOut(ms),
+    const startTimer = (handlerTimeoutMs: number): void => {
+      timer = clock.setTimer(handlerTimeoutMs, () =>
+        job.waitsForCluster || (job.waitsForRoom && !stopping.signal.aborted) ? startTimer(handlerTimeoutMs) : job.timeOut(handlerTimeoutMs),
       );
     };
     if (timeoutMs !== undefined) startTimer(timeoutMs);
@@ -111,28 +98,28 @@ export async function work(
   }
 
   async function workOn(job: Job, span?: ClientSpan): Promise<void> {
-    if (stop.signal.aborted) return void (await job.excuse(0));
-    job.workUntil(stop.signal);
+    if (stopping.signal.aborted) return void (await job.excuse(0));
+    job.workUntil(stopping.signal);
     try {
       await handleWithTimeout(job);
       await job.finishIfOpen();
     } catch (error) {
-      // The job hasn't failed if the stop has interrupted its handler, or its wait for space in the store.
-      if (stop.signal.aborted && (job.waitsForRoom || isCausedBy(stop.signal, error)))
+      // If `work` is being stopped, and that has interrupted the handler or a wait for space in the store, the attempt doesn't count as a failure.
+      if (stopping.signal.aborted && (job.waitsForRoom || isCausedBy(stopping.signal, error)))
         return void (await job.excuse(0));
       span?.recordError(error);
       span?.fail(error);
-      const retrying: Promise<void> = retryLater(job, error).finally(() => pendingRetries.delete(retrying));
-      pendingRetries.add(retrying);
+      const pendingRetry: Promise<void> = retryLater(job, error).finally(() => pendingRetries.delete(pendingRetry));
+      pendingRetries.add(pendingRetry);
       onError(error, job);
-      if (pendingRetries.size > PENDING_RETRIES_MAX) await retrying;
+      if (pendingRetries.size > PENDING_RETRIES_MAX) await pendingRetry;
     }
   }
 
-  async function loop(): Promise<void> {
+  async function runWorkerLoop(): Promise<void> {
     try {
       for (;;) {
-        const job = (await dispatcher.take("work", stop.signal))!;
+        const job = (await dispatcher.take("work", stopping.signal))!;
         await inCallersContext(() => {
           const span = job.startRun();
           return (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
@@ -145,17 +132,17 @@ export async function work(
       // The signal was aborted, or the client was closed.
       const isCancelled = error instanceof QuorateError && error.code === "CANCELLED";
       const failure = isCancelled ? context.failure() : error;
-      if (!isCancelled || failure !== undefined) failed.abort(failure);
+      if (!isCancelled || failure !== undefined) failureController.abort(failure);
     }
   }
 
-  await Promise.all(Array.from({ length: concurrency }, loop));
+  await Promise.all(Array.from({ length: concurrency }, runWorkerLoop));
   await Promise.all(pendingRetries);
-  await looseEnds.settled(ttlSeconds * 1000);
-  failed.signal.throwIfAborted();
+  await pendingOperations.settled(ttlSeconds * 1000);
+  failureController.signal.throwIfAborted();
 }
 
-/** Returns whether a job from `take` fits the schema. If not, its attempt has failed, as in `work`. */
+/** Decodes the payload of a job from `take`, and returns whether the payload fits the schema. If it doesn't, the job's attempt is recorded as failed, as `work` would do. */
 export async function fitsSchema(job: Job, context: QueueContext): Promise<boolean> {
   try {
     await decodePayload(job, context);
@@ -173,10 +160,7 @@ function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): vo
   );
 }
 
-/**
- * Returns whether an abort caused the error. Calls that take a signal throw its reason, or an error with the
- * reason as its cause.
- */
+/** Returns whether the abort of a signal caused the error. Calls that take a signal throw the signal's reason, or an error with that reason as its cause. */
 function isCausedBy({ reason }: AbortSignal, thrown: unknown): boolean {
   try {
     return thrown === reason || (thrown as { readonly cause?: unknown } | undefined)?.cause === reason;

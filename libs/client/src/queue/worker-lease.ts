@@ -4,17 +4,14 @@ import { clientClosedError, QuorateError } from "../errors";
 import type { Lease } from "../kv/lease";
 import type { QueueContext } from "./queue-context";
 
-/** How long a lease that holds no job is kept. */
+/** How long a lease that holds no job is kept before it is revoked. */
 const IDLE_REVOKE_MS = 10_000;
 /** How many times per TTL a timer checks that the process has not stalled. */
 const STALL_CHECKS_PER_TTL = 10;
 
-/**
- * The lease of all jobs that one queue object has taken. It ends with the client, or when it isn't used any
- * more.
- */
+/** The lease of all jobs that one `Queue` object has taken. The lease ends when the client is closed, or when it has been unused for a while. */
 export class WorkerLease implements AsyncDisposable {
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
   #useCount = 0;
   #idleTimer: Timer | undefined;
   #stallCheckTimer: Timer | undefined;
@@ -25,7 +22,7 @@ export class WorkerLease implements AsyncDisposable {
     private readonly lease: Lease,
     private readonly context: QueueContext,
   ) {
-    setMaxListeners(0, this.over); // each job listens
+    setMaxListeners(0, this.over); // each taken job adds a listener
     lease.lost.addEventListener("abort", () => this.end(lease.lost.reason), { once: true });
     context.opened(this);
     this.#lastStallCheckAt = context.clock.now();
@@ -39,7 +36,7 @@ export class WorkerLease implements AsyncDisposable {
 
   /** Aborted when the lease has ended. */
   get over(): AbortSignal {
-    return this.#ended.signal;
+    return this.#endController.signal;
   }
 
   /** True if the lease has ended because the client was closed. */
@@ -48,25 +45,18 @@ export class WorkerLease implements AsyncDisposable {
     return reason instanceof QuorateError && reason.code === "CANCELLED";
   }
 
-  /**
-   * True while the lease certainly exists. It also checks the clock, because a process that was suspended
-   * gets the `lost` signal late.
-   */
+  /** True while the lease certainly exists. The clock is checked too, because a process that was suspended gets the `lost` signal late. */
   get isAlive(): boolean {
     return !this.over.aborted && this.lease.remainingMs > 0;
   }
 
-  /**
-   * True if this process has recently stalled for so long that it missed a renewal. A handler may have
-   * blocked the event loop, and would do so again. So the loss of the lease then uses up an attempt of its
-   * jobs, unlike an outage.
-   */
+  /** True if this process has recently stalled for so long that it missed a lease renewal. A job's handler may have blocked the event loop, and would do so again. So in this case the loss of the lease uses up an attempt of each held job. In an outage it doesn't. */
   get hasFrozen(): boolean {
     this.#checkForStall();
     return this.context.clock.now() - this.#lastStalledAt < this.#ttlMs;
   }
 
-  /** Keeps the lease until the result is disposed of, which must happen once. */
+  /** Keeps the lease from being revoked as idle until the result is disposed of. Dispose of the result exactly once. */
   use(): Disposable {
     this.#useCount += 1;
     this.#idleTimer?.cancel();
@@ -78,15 +68,14 @@ export class WorkerLease implements AsyncDisposable {
     };
   }
 
-  /** Gives up all jobs of the lease. */
+  /** Ends the lease, so that this worker loses all jobs that the lease holds. */
   end(reason: unknown): void {
     if (this.over.aborted) return;
     this.#idleTimer?.cancel();
     this.#stallCheckTimer?.cancel();
     this.context.ended(this);
-    this.#ended.abort(reason);
-    // Wait until the jobs have given their attempts back, so that no other worker finds them abandoned. If
-    // the revocation fails, the lease expires.
+    this.#endController.abort(reason);
+    // Revoke the lease only after the jobs have been requeued, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
     this.context.looseEnds
       .settled(this.#ttlMs)
       .then(() => this.context.spans.inBackground(() => this.lease.revoke()))

@@ -15,10 +15,7 @@ const DEFAULT_TTL_SECONDS = 10;
 const ACQUIRE_CALL = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
   ttlSeconds: "Give it to mutex, election or session.",
 });
-/**
- * The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing
- * renews it.
- */
+/** The maximum wait for the revocation of the lease when a contender gives up. If the revocation fails, the lease expires, because nothing renews it. */
 const REVOKE_TIMEOUT_MS = 1000;
 
 /** The name of a lock or election, and the value that the contender's key gets. */
@@ -35,13 +32,13 @@ interface ClaimRequest extends RecipeOptions {
  * @throws {QuorateError} CANCELLED: the signal was aborted.
  */
 export async function acquireClaim(
-  { name, value, ...recipe }: ClaimRequest,
+  { name, value, ...recipeOptions }: ClaimRequest,
   options: WaitOptions,
   dependencies: RecipeDependencies,
   { mayWait } = { mayWait: true },
 ): Promise<ClaimFields | undefined> {
   ACQUIRE_CALL.check(options);
-  const request = { ...recipe, name: toBytes(name, "name"), value: toBytes(copyIfBytes(value)) };
+  const request = { ...recipeOptions, name: toBytes(name, "name"), value: toBytes(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
     acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
   );
@@ -52,26 +49,26 @@ async function acquire(
   mayWait: boolean,
   dependencies: RecipeDependencies,
 ): Promise<ClaimFields | undefined> {
-  const source = dependencies.claims ?? new LeasePerClaim(dependencies);
-  const { lease, keySuffix, store } = await source.start({ name, ttlSeconds, signal });
-  using giveUp = new CombinedSignal(signal === undefined ? [lease.lost] : [lease.lost, signal]);
-  const queue = new ContenderQueue(name, store(giveUp.signal), keySuffix);
+  const claimSource = dependencies.claims ?? new LeasePerClaim(dependencies);
+  const { lease, keySuffix, store: createStore } = await claimSource.start({ name, ttlSeconds, signal });
+  using cancellation = new CombinedSignal(signal === undefined ? [lease.lost] : [lease.lost, signal]);
+  const queue = new ContenderQueue(name, createStore(cancellation.signal), keySuffix);
   try {
-    const joined = await queue.join(lease.id, value);
-    const { contender, header, isFirst } = joined;
+    const joinResult = await queue.join(lease.id, value);
+    const { contender, header, isFirst } = joinResult;
     if (!isFirst && !mayWait) {
-      await revoke(lease, dependencies);
+      await revokeWithTimeout(lease, dependencies);
       return undefined;
     }
     const { key, createRevision } = contender;
-    const first = isFirst ? header : await queue.untilFirst(joined);
-    if (first === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
+    const acquiredHeader = isFirst ? header : await queue.untilFirst(joinResult);
+    if (acquiredHeader === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
     // The response may be old if this process was suspended, so the clock decides whether the lease is still
     // valid.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
-    return { key, createRevision, revision: first.revision, lease };
+    return { key, createRevision, revision: acquiredHeader.revision, lease };
   } catch (error) {
-    await revoke(lease, dependencies);
+    await revokeWithTimeout(lease, dependencies);
     if (lease.lost.aborted) {
       throw new ClaimLostError(queue.keyOf(lease.id), "its lease ended before it was had", {
         cause: lease.lost.reason,
@@ -81,7 +78,7 @@ async function acquire(
   }
 }
 
-async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise<void> {
+async function revokeWithTimeout(lease: ClaimLease, { clock }: RecipeDependencies): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = clock.setTimer(REVOKE_TIMEOUT_MS, resolve);
     const done = (): void => {
@@ -92,26 +89,22 @@ async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise
   });
 }
 
-/** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
+/** How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be reached at all. */
 const GRANT_RETRY_MS = 5000;
 
-/**
- * Gives each claim (a lock or a leadership) a lease of its own. So a call whose response was lost can be
- * retried: the second attempt finds the key of the first. A first attempt that arrives after the claim has
- * ended fails, because its lease was revoked.
- */
+/** Gives each claim (a lock or a leadership) its own lease. So a call whose response was lost can be retried: the second attempt finds the key that the first attempt wrote. If the first attempt arrives only after the claim has ended, it fails, because its lease was revoked. */
 class LeasePerClaim implements ClaimSource {
   constructor(private readonly dependencies: RecipeDependencies) {}
 
   async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {
     const { client, clock } = this.dependencies;
-    // It is safe to repeat: a lease whose response was lost has no keys and expires.
+    // The grant is safe to repeat: a lease whose response was lost has no keys and expires.
     const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
     const lease = await retryWithBackoff(grant, { clock, signal, retryForMs: GRANT_RETRY_MS });
     return {
       lease,
       keySuffix: "",
-      store: (giveUp) => new RetryingStore(giveUp, this.dependencies),
+      store: (cancelSignal) => new RetryingStore(cancelSignal, this.dependencies),
     };
   }
 }

@@ -2,10 +2,7 @@ import type { Bytes } from "../values/bytes";
 import type { Lease } from "../kv/lease";
 import type { ContenderStore } from "./contender-queue";
 
-/**
- * The lease of a claim (a lock or a leadership): its own, or its share of a session's. `revoke` ends the
- * claim and deletes its key.
- */
+/** The lease of a claim (a lock or a leadership). This is either the claim's own lease, or a handle on a session's lease. `revoke` ends the claim and deletes its key. */
 export type ClaimLease = Pick<Lease, "id" | "lost" | "remainingMs" | "revoke">;
 
 /** The lease, key suffix and store with which a contender starts to wait for a lock or a leadership. */
@@ -13,7 +10,7 @@ export interface ClaimStart {
   readonly lease: ClaimLease;
   /** The text that follows the lease id in the contender's key. */
   readonly keySuffix: string;
-  /** Returns the store for the contender's calls, which end with the signal. */
+  /** Returns the store for the contender's calls. The signal cancels these calls. */
   store(signal: AbortSignal): ContenderStore;
 }
 

@@ -8,51 +8,47 @@ import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 import { RetryingStore } from "./retrying-store";
 import { JsonError, toJsonValue } from "../json";
 
-/**
- * A lock, leadership or job was lost, or lost before it was acquired. The `lost` signal has it as its reason.
- */
+/** The error that reports the loss of a lock, leadership or job, possibly while it was still being acquired. It is the abort reason of the `lost` signal. */
 export class ClaimLostError extends JsonError {
   override readonly name = "ClaimLostError";
   readonly code = "claim-lost";
 
   constructor(
     readonly key: Uint8Array,
-    why: string,
+    reason: string,
     options?: ErrorOptions,
   ) {
-    super(`Lost ${decodeUtf8(key)}: ${why}`, options);
+    super(`Lost ${decodeUtf8(key)}: ${reason}`, options);
   }
 }
 
 export interface ClaimFields {
   readonly key: Uint8Array;
   readonly createRevision: number;
-  /** A revision at which this contender was first in the queue, and so held the claim. */
+  /** A revision at which this contender was first in the queue, and so held the lock or leadership. */
   readonly revision: number;
-  /** Revoked with the claim. */
+  /** The lease of the contender's key. It is revoked when the lock or leadership is released. */
   readonly lease: ClaimLease;
 }
 
 /**
- * A held lock or leadership: a key with a lease of its own, until it is released or lost.
+ * A held lock or leadership: a key with a lease, until it is released or lost.
  *
- * A claim alone doesn't exclude two holders: one that was frozen or cut off may continue while the next one
- * has begun. Use `guard` in each write, or pass `fencingToken` to other systems, so that they refuse the old
- * holder.
+ * A claim alone doesn't guarantee mutual exclusion: a holder that was frozen or partitioned may continue after the next holder has begun. Use `guard` in each write, or pass `fencingToken` to other systems, so that they reject the old holder.
  */
 export class Claim implements AsyncDisposable {
   readonly key: Uint8Array;
-  /** The create revision of the key. Every later holder has a higher one. */
+  /** The create revision of the key. Every later holder has a higher token. */
   readonly fencingToken: number;
-  /** A revision at which the caller held the claim. Earlier holders made no change after it. */
+  /** A revision at which the caller held the lock or leadership. Earlier holders made no change after this revision. */
   readonly revision: number;
   protected readonly lease: ClaimLease;
   protected readonly client: RecipeClient;
   readonly #keySpace: RecipeDependencies["keySpace"];
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   /** Aborted when the claim is released or lost. */
-  readonly #ended = new AbortController();
-  #released: Promise<void> | undefined;
+  readonly #endController = new AbortController();
+  #releasePromise: Promise<void> | undefined;
 
   constructor(fields: ClaimFields, dependencies: RecipeDependencies) {
     this.key = fields.key;
@@ -61,16 +57,16 @@ export class Claim implements AsyncDisposable {
     this.lease = fields.lease;
     this.client = dependencies.client;
     this.#keySpace = dependencies.keySpace;
-    const leaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
-    this.lease.lost.addEventListener("abort", leaseLost, { once: true, signal: this.#ended.signal });
-    this.#untilDeleted(new RetryingStore(this.#ended.signal, dependencies)).then(
+    const onLeaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
+    this.lease.lost.addEventListener("abort", onLeaseLost, { once: true, signal: this.#endController.signal });
+    this.#untilDeleted(new RetryingStore(this.#endController.signal, dependencies)).then(
       () => this.lose("its key was deleted"),
       (cause: unknown) => this.lose("its key cannot be watched any more", cause),
     );
-    if (this.lease.lost.aborted) leaseLost();
+    if (this.lease.lost.aborted) onLeaseLost();
   }
 
-  /** For `JSON.stringify`. */
+  /** Returns the form of this lock or leadership that `JSON.stringify` writes. */
   toJSON(): unknown {
     const { key, fencingToken, revision, leaseId } = this;
     return toJsonValue({ key, fencingToken, revision, leaseId });
@@ -85,25 +81,19 @@ export class Claim implements AsyncDisposable {
     return this.lease.id;
   }
 
-  /** Aborted with a {@link ClaimLostError} when the claim is lost. Releasing it doesn't abort the signal. */
+  /** A signal that is aborted with a {@link ClaimLostError} when the lock or leadership is lost. A release doesn't abort the signal. */
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
-  /**
-   * True while the claim is held. It also compares the clock, since a process that was frozen gets the `lost`
-   * signal late.
-   */
+  /** True while the lock or leadership is held. The clock is checked too, because a process that was frozen gets the `lost` signal late. */
   get isHeld(): boolean {
-    return !this.#ended.signal.aborted && this.lease.remainingMs > 0;
+    return !this.#endController.signal.aborted && this.lease.remainingMs > 0;
   }
 
-  /**
-   * The milliseconds for which its lease certainly lasts without another renewal. 0 after it was lost or
-   * released.
-   */
+  /** The milliseconds for which the lease certainly lasts without another renewal. 0 after the lock or leadership was lost or released. */
   get remainingMs(): number {
-    return this.#ended.signal.aborted ? 0 : this.lease.remainingMs;
+    return this.#endController.signal.aborted ? 0 : this.lease.remainingMs;
   }
 
   /**
@@ -122,11 +112,11 @@ export class Claim implements AsyncDisposable {
    * @throws {QuorateError} The cluster didn't answer in time. The claim then ends with its TTL at the latest.
    */
   protected release(): Promise<void> {
-    this.#ended.abort();
-    this.#released ??= this.lease.revoke().catch((error: unknown) => {
-      if (!(this.#lost.signal.aborted && error instanceof QuorateError)) throw error;
+    this.#endController.abort();
+    this.#releasePromise ??= this.lease.revoke().catch((error: unknown) => {
+      if (!(this.#lostController.signal.aborted && error instanceof QuorateError)) throw error;
     });
-    return this.#released;
+    return this.#releasePromise;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -134,15 +124,15 @@ export class Claim implements AsyncDisposable {
   }
 
   /**
-   * Marks the claim as lost.
+   * Marks the lock or leadership as lost.
    *
-   * @returns The reason, also if the claim was over before.
+   * @returns The error that describes the loss, even if the claim had already ended.
    */
-  protected lose(why: string, cause?: unknown): ClaimLostError {
-    const error = new ClaimLostError(this.key, why, cause === undefined ? {} : { cause });
-    if (!this.#ended.signal.aborted) {
-      this.#ended.abort();
-      this.#lost.abort(error);
+  protected lose(reason: string, cause?: unknown): ClaimLostError {
+    const error = new ClaimLostError(this.key, reason, cause === undefined ? {} : { cause });
+    if (!this.#endController.signal.aborted) {
+      this.#endController.abort();
+      this.#lostController.abort(error);
     }
     return error;
   }
@@ -151,9 +141,9 @@ export class Claim implements AsyncDisposable {
     let { revision } = this;
     while (!(await store.untilDeleted([this.key], revision + 1))) {
       // The history was compacted, so only a read can tell whether the key still exists.
-      const read = await store.read({ conditions: [this.guard], then: [], otherwise: [] });
-      if (!read.succeeded) return;
-      ({ revision } = read);
+      const readResult = await store.read({ conditions: [this.guard], then: [], otherwise: [] });
+      if (!readResult.succeeded) return;
+      ({ revision } = readResult);
     }
   }
 }

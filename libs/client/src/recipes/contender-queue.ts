@@ -13,19 +13,16 @@ export interface ContenderStore {
   write(plan: TransactionPlan): Promise<TransactionResult>;
   /** Runs a transaction that only reads, so it may be repeated. */
   read(plan: TransactionPlan): Promise<TransactionResult>;
-  /**
-   * Resolves once one of `keys` was deleted at `fromRevision` or later. It may resolve too early, such as
-   * after a compaction: the queue reads the keys again.
-   */
+  /** Resolves once one of `keys` was deleted at `fromRevision` or later. The promise may resolve too early, such as after a compaction. That is harmless, because the queue then reads the keys again. */
   untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<unknown>;
   /** Reads the contenders among the keys of a range. Default: every key is a contender, as in etcd. */
   contenders?(keys: KeyRange): Promise<Contenders>;
 }
 
-/** One key in a queue. */
+/** One key in the queue of contenders for a lock or an election. */
 export interface Contender {
   readonly key: Uint8Array;
-  /** Distinguishes the key from a later one with the same name. */
+  /** The key's create revision, which distinguishes the key from a later key with the same name. */
   readonly createRevision: number;
   /** The lease that the key is attached to. */
   readonly lease: bigint;
@@ -34,10 +31,10 @@ export interface Contender {
 export interface JoinResult {
   readonly contender: Contender;
   readonly header: ResponseHeader;
-  /** The existing key, if the lease was in the queue already. */
+  /** The contender's existing key, if a contender with this lease was in the queue already. */
   readonly existing: KeyValue | undefined;
   readonly isFirst: boolean;
-  /** The key of the contender right before it at the header's revision, if that is known. */
+  /** The key of the contender directly ahead in the queue, at the header's revision. `undefined` if there is none, or if it is unknown. */
   readonly predecessor: Uint8Array | undefined;
 }
 
@@ -61,14 +58,12 @@ export function proclaimPlan(contender: Contender, value: Bytes): TransactionPla
 }
 
 /**
- * All contenders for a lock or an election. Each has a key `<name>/<lease in hexadecimal>`, and the key that
- * was created first holds the lock or leads. Every other contender waits for the key right before its own, so
- * that a deletion wakes only one.
+ * All contenders for a lock or an election. Each contender has a key `<name>/<lease in hexadecimal>`, and the key that was created first holds the lock or leads. Every other contender waits for the key directly ahead of its own, so that a deletion wakes only one contender.
  *
  * Keys and order are those of etcd (client/v3/concurrency), so clients of etcd can take part.
  */
 export class ContenderQueue {
-  readonly #keys: KeyRange;
+  readonly #contenderRange: KeyRange;
 
   constructor(
     name: Bytes,
@@ -76,70 +71,66 @@ export class ContenderQueue {
     /** Distinguishes contenders that share a lease. */
     private readonly keySuffix = "",
   ) {
-    this.#keys = contenderKeys(name);
+    this.#contenderRange = contenderKeys(name);
   }
 
   keyOf(lease: bigint): Uint8Array {
-    return concatBytes([this.#keys.start, utf8(`${lease.toString(16)}${this.keySuffix}`)]);
+    return concatBytes([this.#contenderRange.start, utf8(`${lease.toString(16)}${this.keySuffix}`)]);
   }
 
-  /**
-   * Creates the key of `lease` at the end of the queue, unless it exists. The same transaction finds the key
-   * before a new one.
-   */
+  /** Creates the contender's key for `lease` at the end of the queue, unless the key exists. For a new key, the same transaction also reads the key directly ahead of it. */
   async join(lease: bigint, value: Bytes): Promise<JoinResult> {
     const key = this.keyOf(lease);
     const { header, succeeded, results } = await this.store.write({
       conditions: [compare.missing(key)],
       then: [operation.put(key, value, { lease }), this.#readNewest({ limit: 2 })],
-      otherwise: [operation.get(key), operation.range(this.#keys, FIRST_CONTENDER)],
+      otherwise: [operation.get(key), operation.range(this.#contenderRange, FIRST_CONTENDER)],
     });
     const existing = succeeded ? undefined : rangeKeyAt(results[0]);
     const contender = { key, createRevision: existing?.createRevision ?? header.revision, lease };
-    // The new key's predecessor, or the oldest key if this one existed already.
+    // If the key is new, this is the key directly ahead of it. If the key existed already, this is the oldest key in the queue.
     const neighbor = rangeKeyAt(results[1], succeeded ? 1 : 0);
-    if (!this.#isForeignKey(neighbor)) {
+    if (!this.#isNonContenderKey(neighbor)) {
       const isFirst = neighbor === undefined || neighbor.createRevision === contender.createRevision;
       return { contender, header, existing, isFirst, predecessor: succeeded ? neighbor?.key : undefined };
     }
-    const listed = await this.store.contenders!(this.#keys);
-    const isFirst = listed.keyValues[0]?.createRevision === contender.createRevision;
-    return { contender, header: listed.header, existing, isFirst, predecessor: undefined };
+    const allContenders = await this.store.contenders!(this.#contenderRange);
+    const isFirst = allContenders.keyValues[0]?.createRevision === contender.createRevision;
+    return { contender, header: allContenders.header, existing, isFirst, predecessor: undefined };
   }
 
   /**
-   * Waits until the contender is the first one.
+   * Waits until the contender is first in the queue.
    *
-   * One transaction reads its own key and the one before it. With two reads, a contender whose lease ended
-   * while it waited could get the lock.
+   * One transaction checks the contender's own key and reads the key ahead of it. With two separate reads, a contender whose lease ended while it waited could get the lock.
    *
    * @returns The header of that read, or `undefined` if the contender's key was deleted.
    */
   async untilFirst({
     contender,
-    header: joined,
+    header: joinHeader,
     predecessor,
   }: JoinResult): Promise<ResponseHeader | undefined> {
     if (predecessor !== undefined)
-      await this.store.untilDeleted([predecessor, contender.key], joined.revision + 1);
-    const older = this.#readNewest({ limit: 1, maxCreateRevision: contender.createRevision - 1 });
-    const plan = { conditions: [isQueued(contender)], then: [older], otherwise: [] };
+      await this.store.untilDeleted([predecessor, contender.key], joinHeader.revision + 1);
+    const readKeyAhead = this.#readNewest({ limit: 1, maxCreateRevision: contender.createRevision - 1 });
+    const plan = { conditions: [isQueued(contender)], then: [readKeyAhead], otherwise: [] };
     for (;;) {
-      const read = await this.store.read(plan);
-      if (!read.succeeded) return undefined;
-      let header = read.header;
-      let previous = rangeKeyAt(read.results[0]);
-      if (this.#isForeignKey(previous)) {
-        const listed = await this.store.contenders!(this.#keys);
-        const index = listed.keyValues.findIndex(
+      const readResult = await this.store.read(plan);
+      if (!readResult.succeeded) return undefined;
+      let header = readResult.header;
+      let keyAhead = rangeKeyAt(readResult.results[0]);
+      if (this.#isNonContenderKey(keyAhead)) {
+        const allContenders = await this.store.contenders!(this.#contenderRange);
+        const index = allContenders.keyValues.findIndex(
           (keyValue) => keyValue.createRevision === contender.createRevision,
         );
         if (index < 0) return undefined;
-        header = listed.header;
-        previous = listed.keyValues[index - 1];
+        header = allContenders.header;
+        keyAhead = allContenders.keyValues[index - 1];
       }
-      if (previous === undefined) return header;
-      await this.store.untilDeleted([previous.key, contender.key], header.revision + 1);
+      if (keyAhead === undefined) return header;
+      await this.store.untilDeleted([keyAhead.key, contender.key], header.revision + 1);
     }
   }
 
@@ -147,12 +138,12 @@ export class ContenderQueue {
   #readNewest(options: Pick<RangeOptions, "limit" | "maxCreateRevision">): Operation {
     // `keysOnly` would omit the lease, which is needed to recognize a contender.
     const keysOnly = this.store.contenders === undefined;
-    return operation.range(this.#keys, { sortBy: "create", order: "descending", keysOnly, ...options });
+    return operation.range(this.#contenderRange, { sortBy: "create", order: "descending", keysOnly, ...options });
   }
 
-  #isForeignKey(keyValue: KeyValue | undefined): boolean {
+  #isNonContenderKey(keyValue: KeyValue | undefined): boolean {
     return (
-      keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, keyValue)
+      keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#contenderRange, keyValue)
     );
   }
 }

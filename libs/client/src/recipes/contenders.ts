@@ -19,58 +19,49 @@ export interface Contenders {
   readonly keyValues: readonly KeyValue[];
 }
 
-/**
- * Matches a contender's name: a lease id in hexadecimal or decimal, optionally followed by the number of a
- * session's claim.
- */
-const CONTENDER_NAME = /^(-?[0-9a-f]+)(?:-\d+)?$/;
-/**
- * A name with this many digits counts as a lease id even if it isn't the key's lease, because a key keeps its
- * name if `proclaim` gives it another lease. The ids that a cluster chooses are longer.
- */
+/** Matches the last part of a contender's key: a lease id in hexadecimal or decimal. For a lock or leadership of a session, a sequence number follows. */
+const CONTENDER_NAME_PATTERN = /^(-?[0-9a-f]+)(?:-\d+)?$/;
+/** A key name with at least this many digits counts as a lease id, even if it isn't the id of the key's lease. This is needed because a key keeps its name if `proclaim` gives it another lease. The lease ids that a cluster chooses are longer than this. */
 const LEASE_DIGITS_MIN = 12;
 
 /**
  * Returns whether a key under a lock's name belongs to a contender.
  *
- * @param keys The range of all contenders.
+ * @param contenderRange The range of all contenders.
  * @throws {QuorateError} FAILED_PRECONDITION: the key may be data with a TTL, or the contender of a client
  *   that names its keys in another way. To ignore it could let two clients hold the lock.
  */
-export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): boolean {
-  const name = decodeUtf8(key.subarray(keys.start.length));
+export function isContender(contenderRange: KeyRange, { key, keyText, lease }: KeyValue): boolean {
+  const name = decodeUtf8(key.subarray(contenderRange.start.length));
   if (lease === 0n || name.includes("/")) return false;
-  const id = CONTENDER_NAME.exec(name)?.[1] ?? "";
+  const id = CONTENDER_NAME_PATTERN.exec(name)?.[1] ?? "";
   if (id === lease.toString(16) || id === lease.toString() || id.length >= LEASE_DIGITS_MIN) return true;
   throw new QuorateError(
     "FAILED_PRECONDITION",
-    `Cannot use the lock or election ${JSON.stringify(decodeUtf8(keys.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,
+    `Cannot use the lock or election ${JSON.stringify(decodeUtf8(contenderRange.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,
     "definite",
   );
 }
 
-/**
- * Lists the contenders by reading all keys under the name. That is expensive, so it is used only if the name
- * has other keys too.
- */
+/** Lists the contenders by reading all keys under the name of the lock or election. That is expensive, so it is done only if keys that aren't contenders lie under the name too. */
 export async function readContenders(
   client: { readonly range: RangeCall },
-  keys: KeyRange,
+  contenderRange: KeyRange,
   options: CallOptions,
 ): Promise<Contenders> {
   const contenders: KeyValue[] = [];
   let header: ResponseHeader | undefined;
   try {
-    for await (const page of rangePages(keys, options, (part, rangeOptions) =>
-      client.range(part, rangeOptions),
+    for await (const page of rangePages(contenderRange, options, (keyRange, rangeOptions) =>
+      client.range(keyRange, rangeOptions),
     )) {
       header ??= page.header;
-      for (const keyValue of page.keyValues) if (isContender(keys, keyValue)) contenders.push(keyValue);
+      for (const keyValue of page.keyValues) if (isContender(contenderRange, keyValue)) contenders.push(keyValue);
     }
   } catch (error) {
     const isCompacted =
       header !== undefined && error instanceof QuorateError && error.code === "OUT_OF_RANGE";
-    if (isCompacted) return readContenders(client, keys, options);
+    if (isCompacted) return readContenders(client, contenderRange, options);
     throw error;
   }
   return {

@@ -20,7 +20,7 @@ export const OBSERVE_OPTIONS = {
   onNoLeader: callback<() => void>(),
 };
 export type ObserveOptions = OptionsOf<typeof OBSERVE_OPTIONS>;
-const OBSERVE = new CallDeclaration("observe", OBSERVE_OPTIONS);
+const OBSERVE_CALL = new CallDeclaration("observe", OBSERVE_OPTIONS);
 
 /** Elects one leader among all clients that campaign under a name. Made by `QuorateClient.election`. */
 export class Election {
@@ -64,10 +64,10 @@ export class Election {
    * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */
   async *observe(options: ObserveOptions = {}): AsyncGenerator<KeyValue, undefined> {
-    OBSERVE.check(options);
+    OBSERVE_CALL.check(options);
     const { client, clock, failure } = this.dependencies;
     const { signal, onNoLeader } = options;
-    const keys = contenderKeys(this.#name);
+    const contenderRange = contenderKeys(this.#name);
     const source: LeaderEventSource<LeaderEvent> = {
       first: async () => {
         const { header, keyValues } = await retryWithBackoff(() => this.#readFirstContender({ signal }), {
@@ -81,11 +81,11 @@ export class Election {
         };
       },
       watch: (range, fromRevision) => client.watch(range, { fromRevision, signal }),
-      isContender: (keyValue) => isContender(keys, keyValue),
+      isContender: (keyValue) => isContender(contenderRange, keyValue),
       onNoLeader,
     };
     try {
-      for await (const { keyValue } of leaderEvents(keys, source)) yield keyValue;
+      for await (const { keyValue } of leaderEvents(contenderRange, source)) yield keyValue;
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     }
@@ -95,18 +95,17 @@ export class Election {
 
   async #readFirstContender({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
     const { client } = this.dependencies;
-    const keys = contenderKeys(this.#name);
-    const oldest = await client.range(keys, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
-    const isRealContender = oldest.keyValues.every((keyValue) => isContender(keys, keyValue));
-    return isRealContender ? oldest : readContenders(client, keys, { signal, timeoutMs });
+    const contenderRange = contenderKeys(this.#name);
+    const oldestKeyResult = await client.range(contenderRange, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
+    const isRealContender = oldestKeyResult.keyValues.every((keyValue) => isContender(contenderRange, keyValue));
+    return isRealContender ? oldestKeyResult : readContenders(client, contenderRange, { signal, timeoutMs });
   }
 }
 
 /** A won election. It lasts until it is resigned, disposed of or lost. */
 export class Leadership extends Claim {
   /**
-   * Changes the value that observers see. It is sent once: if the outcome is unknown, the caller may repeat
-   * it.
+   * Changes the value that observers see. The write is not retried. If its outcome is unknown, the caller may repeat it.
    *
    * @throws {ClaimLostError} The caller doesn't lead any more.
    */

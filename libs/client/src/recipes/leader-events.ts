@@ -18,17 +18,16 @@ export interface LeaderEventSource<Event extends LeaderEvent> {
    * @throws {WatchCompactedError}
    */
   watch(range: KeyRange, fromRevision: number): AsyncIterable<Event>;
-  /** Default: every key is a contender, as in etcd. */
+  /** Returns whether a key belongs to a contender. Default: every key is a contender, as in etcd. */
   readonly isContender?: (keyValue: KeyValue) => boolean;
-  /** Called when there is no leader, once until the next one. */
+  /** Called when there is no leader. It is not called again until a leader has been elected and has left. */
   readonly onNoLeader?: (() => void) | undefined;
 }
 
 /**
- * Yields the current leader, then each new value and each new leader. It ends when a watch ends.
+ * Yields the current leader, then each new value and each new leader. The generator ends when one of its watches ends.
  *
- * After a compaction it reads the leader again, so values in between may be missing. No value is yielded
- * twice.
+ * After a compaction the leader is read again, so values in between may be missing. No value is yielded twice.
  *
  * @param contenders The keys of all contenders.
  */
@@ -47,16 +46,16 @@ export async function* leaderEvents<Event extends LeaderEvent>(
       }
       // Without a leader, the next key that is created is the first one.
       const leader =
-        current.leader ?? (await firstPut(source.watch(contenders, current.revision + 1), source));
+        current.leader ?? (await waitForFirstContenderPut(source.watch(contenders, current.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {
         lastRevision = modRevision;
         yield leader;
       }
-      const next = 1 + (current.leader === undefined ? modRevision : current.revision);
+      const watchFromRevision = 1 + (current.leader === undefined ? modRevision : current.revision);
       let isDeleted = false;
-      for await (const event of source.watch(exactly(key), next)) {
+      for await (const event of source.watch(exactly(key), watchFromRevision)) {
         isDeleted = event.type === "delete";
         if (isDeleted) break;
         lastRevision = event.keyValue.modRevision;
@@ -69,7 +68,7 @@ export async function* leaderEvents<Event extends LeaderEvent>(
   }
 }
 
-async function firstPut<Event extends LeaderEvent>(
+async function waitForFirstContenderPut<Event extends LeaderEvent>(
   events: AsyncIterable<Event>,
   { isContender }: LeaderEventSource<Event>,
 ): Promise<Event | undefined> {

@@ -5,11 +5,9 @@ import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import type { WaitOptions } from "../calls/wait-options";
 
 /**
- * A lock that all clients of a cluster share by its name. Contenders get it in the order in which they asked.
- * Made by `QuorateClient.mutex`.
+ * A lock that all clients of a cluster share by its name. Contenders get the lock in the order in which they asked. Made by `QuorateClient.mutex`.
  *
- * Each call of `lock` is a contender of its own, also within one process: a holder that calls it again waits
- * for itself.
+ * The lock is not reentrant. Each call of `lock` is a separate contender, even within one process, so a holder that calls `lock` again waits for itself.
  */
 export class Mutex {
   readonly #name: Bytes;
@@ -39,9 +37,9 @@ export class Mutex {
     return this.#acquire(options, { mayWait: false });
   }
 
-  async #acquire(options: WaitOptions, waiting: { mayWait: boolean }): Promise<HeldLock | undefined> {
+  async #acquire(options: WaitOptions, waitPolicy: { mayWait: boolean }): Promise<HeldLock | undefined> {
     const request = { ...this.options, name: this.#name, value: "" };
-    const claim = await acquireClaim(request, options, this.dependencies, waiting);
+    const claim = await acquireClaim(request, options, this.dependencies, waitPolicy);
     return claim && new HeldLock(claim, this.dependencies);
   }
 }

@@ -15,10 +15,7 @@ import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 
-/**
- * Lets each claim (a lock or a leadership) of a session share the session's lease, and gives it a key of its
- * own: `NAME/LEASE-NUMBER`.
- */
+/** Provides the session's lease to each claim (a lock or a leadership) of the session. Each claim gets its own key: `NAME/LEASE-NUMBER`. */
 export class SessionClaims implements ClaimSource {
   #claimCount = 0;
 
@@ -30,25 +27,24 @@ export class SessionClaims implements ClaimSource {
   ) {}
 
   start({ name }: ClaimOptions): Promise<ClaimStart> {
-    const { lease, ended: over, dependencies } = this;
+    const { lease, ended: sessionEndSignal, dependencies } = this;
     this.#claimCount += 1;
     const keySuffix = `-${this.#claimCount}`;
-    const key = new ContenderQueue(name, new RetryingStore(over, dependencies), keySuffix).keyOf(lease.id);
-    const shared = new SessionLeaseShare(key, lease, over, dependencies);
-    const store = (signal: AbortSignal): SessionStore => new SessionStore(signal, shared, dependencies);
-    return Promise.resolve({ lease: shared, keySuffix, store });
+    const key = new ContenderQueue(name, new RetryingStore(sessionEndSignal, dependencies), keySuffix).keyOf(lease.id);
+    const leaseShare = new SessionLeaseShare(key, lease, sessionEndSignal, dependencies);
+    const store = (signal: AbortSignal): SessionStore => new SessionStore(signal, leaseShare, dependencies);
+    return Promise.resolve({ lease: leaseShare, keySuffix, store });
   }
 }
 
 /**
- * One claim's share of a session's lease.
+ * A handle on a session's lease, for one claim (a lock or a leadership).
  *
- * The lease outlives the claim. So a write that arrives late would create the key again, and nobody would
- * release it. Therefore `revoke` first waits until the outcome of each write is known.
+ * The session's lease outlives the claim. So a write that arrives late would create the claim's key again, and nobody would delete it. Therefore `revoke` first waits until the outcome of each write is known.
  */
 class SessionLeaseShare implements ClaimLease {
   #pendingWrite: Promise<unknown> = Promise.resolve();
-  #revoked: Promise<void> | undefined;
+  #revocation: Promise<void> | undefined;
 
   constructor(
     private readonly key: Uint8Array,
@@ -67,17 +63,17 @@ class SessionLeaseShare implements ClaimLease {
 
   /** Commits a transaction that is safe to run again after it took effect. */
   write(plan: TransactionPlan): Promise<TransactionResult> {
-    const writing = this.#commitUntilResponse(plan);
-    this.#pendingWrite = writing.catch(() => undefined);
-    return writing;
+    const pendingWrite = this.#commitUntilResponse(plan);
+    this.#pendingWrite = pendingWrite.catch(() => undefined);
+    return pendingWrite;
   }
 
-  /** Deletes the claim's key. The end of the session deletes it too. */
+  /** Deletes the key of the lock or leadership. The key is also deleted when the session ends. */
   revoke(): Promise<void> {
-    this.#revoked ??= this.#revoke().catch((error: unknown) => {
+    this.#revocation ??= this.#revoke().catch((error: unknown) => {
       if (!this.lost.aborted) throw error;
     });
-    return this.#revoked;
+    return this.#revocation;
   }
 
   async #revoke(): Promise<void> {
@@ -91,8 +87,7 @@ class SessionLeaseShare implements ClaimLease {
     const { clock } = this.dependencies;
     const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
-      // If the outcome stays unknown, the commit marker has expired, so the transaction can't take effect any
-      // more.
+      // Repeat until a response arrives. That is safe even if the outcome stayed unknown, because the lease of the commit marker has then expired, so the earlier transaction can't take effect any more.
       const decision = await retryWithBackoff(
         () => commitWithKnownOutcome(plan, options, this.dependencies),
         {

@@ -14,24 +14,23 @@ const checkRecipeOptions = rejectOptions("a lock or an election of a session", {
 /**
  * One lease for any number of locks and leaderships. Made by `QuorateClient.session`.
  *
- * Without a session each lock has a lease of its own, and each lease is renewed by messages of its own. With
- * one, all of them are lost together when the lease is lost: each then aborts its own `lost` signal.
+ * Without a session, each lock has its own lease, and each lease needs its own renewals. With a session, all locks and leaderships are lost together when the lease is lost. Each of them then aborts its own `lost` signal.
  */
 export class Session implements AsyncDisposable {
   readonly #lease: Lease;
   readonly #dependencies: RecipeDependencies;
   /** Aborted when the session was lost or closed. */
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
 
   constructor(lease: Lease, dependencies: SessionDependencies) {
     this.#lease = lease;
-    const claims = new SessionClaims(lease, this.#ended.signal, dependencies);
+    const claims = new SessionClaims(lease, this.#endController.signal, dependencies);
     const { client, clock, keySpace, failure } = dependencies;
     this.#dependencies = { client, clock, keySpace, failure, claims };
-    setMaxListeners(0, this.#ended.signal); // each lock listens
-    const lost = (): void => this.#ended.abort(lease.lost.reason);
-    lease.lost.addEventListener("abort", lost, { once: true });
-    if (lease.lost.aborted) lost();
+    setMaxListeners(0, this.#endController.signal); // each lock adds a listener
+    const onLeaseLost = (): void => this.#endController.abort(lease.lost.reason);
+    lease.lost.addEventListener("abort", onLeaseLost, { once: true });
+    if (lease.lost.aborted) onLeaseLost();
   }
 
   /** The id of the lease. Keys that are put with it are deleted when the session ends. */
@@ -39,12 +38,12 @@ export class Session implements AsyncDisposable {
     return this.#lease.id;
   }
 
-  /** Aborted with a {@link LeaseLostError} when the session is lost. Closing it doesn't abort the signal. */
+  /** A signal that is aborted with a {@link LeaseLostError} when the session is lost. Closing the session doesn't abort the signal. */
   get lost(): AbortSignal {
     return this.#lease.lost;
   }
 
-  /** For `JSON.stringify`. */
+  /** Returns the form of this session that `JSON.stringify` writes. */
   toJSON(): unknown {
     return this.#lease.toJSON();
   }
@@ -63,12 +62,9 @@ export class Session implements AsyncDisposable {
     return new Election(name, {}, this.#dependencies);
   }
 
-  /**
-   * Releases all locks and leaderships and deletes the keys of the session, at one revision. Those that are
-   * still held abort their `lost` signal, because their holders may not know of it. Idempotent.
-   */
+  /** Releases all locks and leaderships and deletes the keys of the session, at one revision. Locks and leaderships that are still held abort their `lost` signal, because their holders may not know that the session was closed. Idempotent. */
   close(): Promise<void> {
-    this.#ended.abort(new Error("the session was closed"));
+    this.#endController.abort(new Error("the session was closed"));
     return this.#lease.revoke();
   }
 

@@ -26,24 +26,28 @@ import type { Sharing } from "./shared-commits";
 import { withAbsoluteKey, TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactDependencies extends CommitDependencies {
-  /** The client that has the connection. It sees the keys of all namespaces. */
+  /** The root client, which owns the connection and sees the keys of all namespaces. */
   readonly root: {
     range(range: KeyRange, options?: RangeOptions & CallOptions): Promise<RangeResult>;
   };
   /** The namespace of `client`. */
   readonly keys: KeySpace;
-  /** @throws {QuorateError} CANCELLED: `client` was closed. */
+  /**
+   * Checks that `client` is still open.
+   *
+   * @throws {QuorateError} CANCELLED: `client` was closed.
+   */
   readonly mustBeOpen: () => void;
   readonly keyQueues: KeyQueues;
   readonly contention: Contention;
   readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
-  /** Default: every transaction begins at once. */
+  /** Limits how many transactions run at once. Default: every transaction begins at once. */
   readonly admission?: Admission | undefined;
 }
 
 export type TransactionFunction<T> = (tx: Transaction) => T | Promise<T>;
 
-/** An attempt that has had no effect. The next one should start after `pauseMs`. */
+/** An attempt of a transaction that has had no effect. The next attempt should start after `pauseMs`. */
 export type FailedAttempt =
   | { readonly kind: "conflict"; readonly pauseMs: number; readonly keys: readonly string[] }
   | { readonly kind: "failed"; readonly pauseMs: number; readonly error: QuorateError };
@@ -61,44 +65,35 @@ interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
   readonly ticket: KeyTicket;
   readonly sharing: Sharing | undefined;
-  /** A call with `attemptsMax` has no attempt to spare, so it backs off after each loss. */
+  /** True if the caller has limited the number of attempts. Such a call has no attempt to spare, so it backs off after every conflict. */
   readonly hasAttemptsMax: boolean;
 }
 
 /** The backoff after attempts that failed with an error. */
-const BACK_OFF = { firstMs: 8, maxMs: 500 };
-/**
- * The backoffs after conflicts with other clients, in multiples of a commit's duration. So they are short on
- * an idle machine and long on a busy one.
- */
+const ERROR_BACK_OFF = { firstMs: 8, maxMs: 500 };
+/** The backoff times after successive conflicts with other clients, in multiples of a commit's duration. So the backoffs are short on an idle machine and long on a busy machine. */
 const CONFLICT_BACKOFF_COMMITS = [16, 48, 64];
 const CONFLICT_BACKOFF_MS_MAX = 2000;
-/**
- * A function that runs longer than this loses its position in the key queues, because it may be waiting for a
- * call that is queued behind it.
- */
+/** A transaction function that runs longer than this loses its position in the per-key queues, because it may be waiting for a call that is queued behind it. */
 const HEAD_OF_QUEUE_MS_MAX = 1000;
-/**
- * For how many calls speculation on a key is turned off after a function has needed the key's revision. The
- * next functions probably need it too.
- */
+/** A transaction function may run speculatively, on the result of a commit that is still in flight. That fails if the function needs the key's revision. Speculation on the key is then turned off for this many calls, because the next functions probably need the revision too. */
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
 export class TransactionAttempts<T> {
-  /** `undefined` if the transaction is too large for the steps of a reservation. */
+  /** Lets this call reserve its keys if it keeps losing conflicts. `undefined` if the transaction is too large for the extra operations that a reservation needs. */
   #reservation: Reservation | undefined = new Reservation();
   #attemptCount = 0;
   #conflictCount = 0;
   #backoffCount = 0;
   /** The TTLs whose shared leases the transaction has used. */
-  #ttls: Set<number> | undefined;
-  #hasNewLeases = false;
-  #startedAt = 0;
-  /** How long the function ran the last time, without its wait in the key queues. */
-  #functionMs = 0;
+  #usedTtlSeconds: Set<number> | undefined;
+  #hasRetriedWithNewLeases = false;
+  #functionStartedAt = 0;
+  /** How long the transaction function ran the last time, without its wait in the per-key queues. */
+  #functionDurationMs = 0;
   /** The duration of the last commit that lost a conflict, as `Contention` measures it. */
-  #commitMs = 0;
+  #commitDurationMs = 0;
   #headOfQueueTimer: Timer | undefined;
   #compactionError: QuorateError | undefined;
   /** Set if the function runs speculatively, on the result of a commit that was still in flight. */
@@ -111,17 +106,17 @@ export class TransactionAttempts<T> {
   ) {}
 
   /**
-   * Makes the next attempt.
+   * Makes the next attempt of the transaction.
    *
-   * @param isLast The last attempt ignores reservations: it fails only if something has changed.
+   * @param isLastAttempt The last attempt ignores other calls' key reservations: it fails only if the data has changed.
    */
-  async next(isLast: boolean): Promise<AttemptResult<T>> {
+  async next(isLastAttempt: boolean): Promise<AttemptResult<T>> {
     const { keyQueues, clock } = this.dependencies;
     const { signal, ticket } = this.options;
     this.#attemptCount += 1;
     for (;;) {
       this.#speculation = undefined;
-      const result = await this.#attempt(isLast);
+      const result = await this.#attempt(isLastAttempt);
       if (result !== undefined) return result;
       // A wrong speculation is no conflict with another client, so the call neither backs off nor loses its
       // position in the queue.
@@ -133,12 +128,11 @@ export class TransactionAttempts<T> {
   }
 
   /**
-   * Runs the function once, and commits its writes. Returns `undefined` if it ran on a wrong speculation,
-   * which has had no effect.
+   * Runs the transaction function once, and commits its writes.
    *
-   * @returns `undefined` if the function has run on a wrong forecast. That has had no effect.
+   * @returns `undefined` if the function ran on a speculative read that was wrong. Such a run has had no effect.
    */
-  async #attempt(isLast: boolean): Promise<AttemptResult<T> | undefined> {
+  async #attempt(isLastAttempt: boolean): Promise<AttemptResult<T> | undefined> {
     const scope: TransactionScope = new TransactionScope({
       read: (...args) => this.#queuedRead(scope, ...args),
       root: this.dependencies.root,
@@ -153,32 +147,31 @@ export class TransactionAttempts<T> {
       } finally {
         scope.end();
         this.#headOfQueueTimer?.cancel();
-        this.#functionMs = this.dependencies.clock.now() - this.#startedAt;
+        this.#functionDurationMs = this.dependencies.clock.now() - this.#functionStartedAt;
       }
       if (scope.hasExpiries) await scope.keepLeases();
     } catch (error) {
       if (!(await this.#isSpeculationValid(scope))) return undefined;
       // The revision of the reads was compacted, so the transaction must start over.
-      if (this.#compactionError !== undefined) return this.#failed(this.#compactionError);
+      if (this.#compactionError !== undefined) return this.#toFailedAttempt(this.#compactionError);
       throw error;
     }
     if (this.#speculation?.isWrong === true) return undefined;
-    if (this.#compactionError !== undefined) return this.#failed(this.#compactionError);
+    if (this.#compactionError !== undefined) return this.#toFailedAttempt(this.#compactionError);
     if (!scope.hasWrites)
       return (await this.#isSpeculationValid(scope))
         ? { kind: "done", value, header: scope.header, hasWritten: false }
         : undefined;
     try {
-      return await this.#queuedCommit(scope, value, isLast);
+      return await this.#queuedCommit(scope, value, isLastAttempt);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
-      if (isTemporary(error)) return this.#failed(error);
-      if (mayBeDueToLease(error) && this.#ttls !== undefined && !this.#hasNewLeases) {
-        // Retry once with new shared leases. If that doesn't help, the cause is a key or a lease of the
-        // caller.
-        this.#hasNewLeases = true;
-        for (const seconds of this.#ttls) this.dependencies.expiring.forget(seconds);
-        return this.#failed(error);
+      if (isTemporary(error)) return this.#toFailedAttempt(error);
+      if (mayBeDueToLease(error) && this.#usedTtlSeconds !== undefined && !this.#hasRetriedWithNewLeases) {
+        // The lease that keys with a TTL share may be gone, so retry once with new leases. If that doesn't help, the cause is one of the caller's keys or leases.
+        this.#hasRetriedWithNewLeases = true;
+        for (const seconds of this.#usedTtlSeconds) this.dependencies.expiring.forget(seconds);
+        return this.#toFailedAttempt(error);
       }
       // The rejection may be due to the speculation or its extra conditions, so run the function again.
       if (this.#speculation !== undefined) return undefined;
@@ -186,32 +179,25 @@ export class TransactionAttempts<T> {
     }
   }
 
-  /**
-   * Validates a speculative read for a call that ends without a write, and so has no commit to check it. It
-   * isn't enough that the preceding write has happened: another client may have changed the key again before
-   * this call began.
-   */
+  /** Validates a speculative read for a call that ends without a write, and so has no commit that would validate the read. Success of the preceding write is not enough, because another client may have changed the key again before this call began. */
   async #isSpeculationValid(scope: TransactionScope): Promise<boolean> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
-    if (!(await this.#confirm(scope, speculation))) return false;
+    if (!(await this.#confirmSpeculation(scope, speculation))) return false;
     // The read makes the transaction linearizable.
-    const check = this.dependencies.client
+    const validation = this.dependencies.client
       .txn()
       .if(...scope.plan.conditions)
       .then(withAbsoluteKey(operation.get(speculation.keyValue.key, { countOnly: true })));
-    const response = await check
+    const response = await validation
       .commit({ ...stepOptions(), signal: this.options.signal })
       .catch(() => undefined);
     if (response?.succeeded === true) scope.header = response.header;
     return response?.succeeded === true;
   }
 
-  /**
-   * Waits for the write that a speculative read depends on. Its revision then becomes that of the function's
-   * reads.
-   */
-  async #confirm(scope: TransactionScope, speculation: SpeculativeRead): Promise<boolean> {
+  /** Waits for the write that a speculative read depends on, and returns whether that write succeeded. The function's further reads use the revision of that write. */
+  async #confirmSpeculation(scope: TransactionScope, speculation: SpeculativeRead): Promise<boolean> {
     scope.header = await speculation.confirmed(this.options.signal);
     return scope.header !== undefined;
   }
@@ -219,17 +205,14 @@ export class TransactionAttempts<T> {
   #startFunctionTimer(): void {
     const { clock } = this.dependencies;
     const { ticket } = this.options;
-    this.#startedAt = clock.now();
+    this.#functionStartedAt = clock.now();
     if (!ticket.isQueued) return;
-    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionMs, () =>
+    this.#headOfQueueTimer = clock.setTimer(HEAD_OF_QUEUE_MS_MAX + 2 * this.#functionDurationMs, () =>
       ticket.release(),
     );
   }
 
-  /**
-   * Performs a read of the function. Only the very first read waits in the key's queue: after it, the
-   * function has seen a state that waiting would make stale.
-   */
+  /** Performs a read for the transaction function. Only the very first read waits in the key's queue. After that read the function has seen a state, which would become stale during a wait. */
   async #queuedRead(
     scope: TransactionScope,
     range: KeyRange,
@@ -237,24 +220,24 @@ export class TransactionAttempts<T> {
     limit: number,
   ): Promise<RangeResult> {
     if (this.#speculation !== undefined) {
-      if (!(await this.#confirm(scope, this.#speculation))) throw SpeculativeRead.abortError();
+      if (!(await this.#confirmSpeculation(scope, this.#speculation))) throw SpeculativeRead.abortError();
       return this.#read(range, scope.header!.revision, limit);
     }
     if (revision !== 0 || this.#attemptCount > 1 || scope.hasEnded) return this.#read(range, revision, limit);
     const { keyQueues } = this.dependencies;
-    const key = this.#rangeId(range);
-    if (!keyQueues.isBusy(key)) {
+    const queueKey = this.#rangeId(range);
+    if (!keyQueues.isBusy(queueKey)) {
       const result = await this.#read(range, revision, limit);
-      await keyQueues.letFirstReaderRun(key);
-      // The function may have thrown meanwhile. Then don't join the queue, because nobody would leave it.
-      if (!keyQueues.isBusy(key) || scope.hasEnded) return result;
+      await keyQueues.letFirstReaderRun(queueKey);
+      // If the function has thrown meanwhile, don't join the queue, because nothing would remove this call from it.
+      if (!keyQueues.isBusy(queueKey) || scope.hasEnded) return result;
     }
     this.#headOfQueueTimer?.cancel();
-    const inFlightWrite = await this.options.ticket.waitToRead(key);
+    const inFlightWrite = await this.options.ticket.waitToRead(queueKey);
     if (scope.hasEnded) return this.#read(range, revision, limit);
     this.#startFunctionTimer();
     if (inFlightWrite === undefined) return this.#read(range, revision, limit);
-    this.#speculation = new SpeculativeRead(key, range.start, inFlightWrite);
+    this.#speculation = new SpeculativeRead(queueKey, range.start, inFlightWrite);
     return this.#speculation.result;
   }
 
@@ -282,29 +265,28 @@ export class TransactionAttempts<T> {
   async #queuedCommit(
     scope: TransactionScope,
     value: T,
-    isLast: boolean,
+    isLastAttempt: boolean,
   ): Promise<AttemptResult<T> | undefined> {
     const { contention } = this.dependencies;
-    const { read, changed } = scope.reads;
-    const names = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#rangeId(range));
-    const keys = { read: names(read), changed: names(changed) };
+    const { read: readRanges, changed: changedRanges } = scope.reads;
+    const toRangeIds = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#rangeId(range));
+    const keys = { read: toRangeIds(readRanges), changed: toRangeIds(changedRanges) };
     const speculation = this.#speculation;
     const isPipelined =
       speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.queueKey;
-    if (speculation !== undefined && !isPipelined && !(await this.#confirm(scope, speculation)))
+    if (speculation !== undefined && !isPipelined && !(await this.#confirmSpeculation(scope, speculation)))
       return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
-    // Attach leases only at the head of the queue. Otherwise the other calls on the key would all read it
-    // while this one waits for a grant.
+    // Attach leases only once this call is at the head of the key's queue. Otherwise the other calls on the key would all read the key while this call waits for a lease grant.
     if (scope.hasExpiries)
       await untilAborted(
         scope.attachLeases((seconds) => this.#leaseFor(seconds)),
         this.options.signal,
       );
-    if (isLast) this.#reservation = undefined;
-    const endCommit = contention.timeCommit();
-    const decision = (await this.#commitShared(scope)) ?? (await this.#commit(scope, keys, changed));
-    const commitMs = endCommit();
+    if (isLastAttempt) this.#reservation = undefined;
+    const stopCommitTimer = contention.timeCommit();
+    const decision = (await this.#tryGroupCommit(scope)) ?? (await this.#commit(scope, keys, changedRanges));
+    const commitMs = stopCommitTimer();
     const header = headerIfApplied(decision);
     if (header !== undefined) {
       if (this.#backoffCount === 0) contention.isLow = true;
@@ -317,28 +299,25 @@ export class TransactionAttempts<T> {
     for (const key of keys.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
     const reservedMs = this.#reservation?.onConflict(decision.result) ?? 0;
     if (reservedMs > 0) contention.isLow = false;
-    // Without a read, only an assumed condition can have failed, and no pause helps with that.
-    const skipsBackoff = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
+    // If the function read nothing, only an assumed condition can have failed, and a backoff doesn't help with that.
+    const skipsBackoff = othersWentFirst || readRanges.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservedMs, skipsBackoff ? 0 : this.#backoffAfterConflict(commitMs));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
   }
 
   #leaseFor(ttlSeconds: number): Promise<bigint> {
-    (this.#ttls ??= new Set()).add(ttlSeconds);
+    (this.#usedTtlSeconds ??= new Set()).add(ttlSeconds);
     return this.dependencies.expiring.leaseFor(ttlSeconds);
   }
 
-  /**
-   * Finds the revision of a key that was read speculatively, because the function may have returned it. The
-   * preceding call may have ended without learning that revision.
-   */
+  /** Finds the revision of a key that was read speculatively, because the function may have returned that key-value to its caller. The call that wrote the key may have ended without learning the revision. */
   async #findRevision(speculation: SpeculativeRead, { revision }: ResponseHeader): Promise<void> {
     if ((await speculation.confirmed(this.options.signal)) !== undefined) return;
     const { keyValues } = await this.#read(exactly(speculation.keyValue.key), revision - 1, 0);
     speculation.readBackRevision = keyValues[0]?.modRevision;
   }
 
-  #commitShared(scope: TransactionScope): Promise<Decision | undefined> | undefined {
+  #tryGroupCommit(scope: TransactionScope): Promise<Decision | undefined> | undefined {
     const { sharing, signal } = this.options;
     if (sharing === undefined || this.#attemptCount > 1 || this.#speculation !== undefined) return undefined;
     const { plan, keysWritten: keys } = scope;
@@ -350,23 +329,22 @@ export class TransactionAttempts<T> {
   async #commit(
     scope: TransactionScope,
     keys: ReservationKeys,
-    ranges: readonly KeyRange[],
+    changedRanges: readonly KeyRange[],
   ): Promise<Decision> {
     const reservation = this.#reservation;
     const { signal, ticket } = this.options;
-    // A call that lost although it held a reservation is losing to plain writes, which ignore reservations.
-    // It must not keep the others waiting again.
-    const reserves = this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
-    const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
-    const [changed, ...others] = ranges;
-    const change =
-      changed && changed.end === undefined && others.length === 0 ? scope.changeOf(changed.start) : undefined;
+    // A call reserves its keys after several conflicts. If it lost even with a reservation, it is losing to plain writes, which ignore reservations. Such a call must not make the other calls wait again.
+    const shouldReserve = this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
+    const reserveMs = shouldReserve ? 2 * (this.#functionDurationMs + this.#commitDurationMs) : undefined;
+    const [firstChangedRange, ...otherChangedRanges] = changedRanges;
+    const singleKeyChange =
+      firstChangedRange && firstChangedRange.end === undefined && otherChangedRanges.length === 0 ? scope.changeOf(firstChangedRange.start) : undefined;
     let inFlightWrite: InFlightWrite | undefined;
-    const buildPlan: PlanBuilder = (marker, proof) => {
+    const buildPlan: PlanBuilder = (marker, appliedCondition) => {
       const conditions = this.#speculation?.conditions;
       const plan = conditions === undefined ? scope.plan : scope.writesIf(conditions);
       inFlightWrite?.ended(undefined);
-      inFlightWrite = change && new InFlightWrite(change, proof);
+      inFlightWrite = singleKeyChange && new InFlightWrite(singleKeyChange, appliedCondition);
       if (inFlightWrite !== undefined) ticket.setInFlightWrite(keys.changed[0]!, inFlightWrite);
       return reservation?.wrapPlan(plan, keys, marker, reserveMs) ?? plan;
     };
@@ -387,34 +365,31 @@ export class TransactionAttempts<T> {
       if (inFlightWrite !== undefined && header === undefined)
         ticket.setInFlightWrite(keys.changed[0]!, undefined);
     }
-    return this.#commit(scope, keys, ranges);
+    return this.#commit(scope, keys, changedRanges);
   }
 
-  /**
-   * Counts a conflict with another client, and returns the backoff. There is none after a first conflict
-   * while contention is low.
-   */
+  /** Counts a conflict with another client, and returns the backoff in milliseconds. The backoff is 0 after a first conflict while contention is low. */
   #backoffAfterConflict(commitMs: number): number {
     const { contention } = this.dependencies;
-    this.#commitMs = commitMs;
+    this.#commitDurationMs = commitMs;
     this.#conflictCount += 1;
     if (this.#conflictCount === 1 && contention.isLow && !this.options.hasAttemptsMax) return 0;
     contention.isLow = false;
-    const commits = CONFLICT_BACKOFF_COMMITS[this.#backoffCount] ?? CONFLICT_BACKOFF_COMMITS.at(-1)!;
+    const backoffInCommits = CONFLICT_BACKOFF_COMMITS[this.#backoffCount] ?? CONFLICT_BACKOFF_COMMITS.at(-1)!;
     this.#backoffCount += 1;
     const remainingMs = this.options.ticket.deadline - this.dependencies.clock.now();
     return (
-      Math.max(0, Math.min(commits * this.#commitMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) *
+      Math.max(0, Math.min(backoffInCommits * this.#commitDurationMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) *
       this.#jitter()
     );
   }
 
-  #failed(error: QuorateError): FailedAttempt {
+  #toFailedAttempt(error: QuorateError): FailedAttempt {
     return { kind: "failed", error, pauseMs: this.#failurePauseMs() };
   }
 
   #failurePauseMs(): number {
-    return backOffMs(BACK_OFF, this.#attemptCount) * this.#jitter();
+    return backOffMs(ERROR_BACK_OFF, this.#attemptCount) * this.#jitter();
   }
 
   /**
@@ -436,9 +411,9 @@ function headerIfApplied(decision: Decision): ResponseHeader | undefined {
 }
 
 function tooManyOperationsError({ plan }: TransactionScope, cause: QuorateError): QuorateError {
-  const size = `it depends on ${plan.conditions.length} keys and ranges and writes ${plan.then.length} keys`;
-  const limit = "At most 127 of each are allowed, or one less than the cluster's --max-txn-ops";
-  return new QuorateError(cause.code, `${cause.message}: ${size}. ${limit}`, "definite", {
+  const sizeText = `it depends on ${plan.conditions.length} keys and ranges and writes ${plan.then.length} keys`;
+  const limitText = "At most 127 of each are allowed, or one less than the cluster's --max-txn-ops";
+  return new QuorateError(cause.code, `${cause.message}: ${sizeText}. ${limitText}`, "definite", {
     cause,
     failure: cause.failure,
   });

@@ -57,45 +57,38 @@ export interface CommitDependencies {
 
 /** The outcome of a transaction. */
 export type Decision =
-  /** The conditions were compared, and the response came. */
+  /** The response arrived, and shows whether the conditions were met. */
   | { readonly kind: "answered"; readonly result: TransactionResult }
   /**
    * The response was lost, but the conditions were met and the writes took effect, at the revision of
    * `header`.
    */
   | { readonly kind: "applied"; readonly header: ResponseHeader }
-  /** It has had no effect and never will. The conditions may be met or not. */
+  /** The transaction has had no effect and never will. Whether its conditions were met is unknown. */
   | { readonly kind: "never" };
 
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
-  /** Which attempt of its operation this is: see `stepOptions`. Default: the first. */
+  /** The number of this attempt within its operation, counted from 1. See `stepOptions`. Default: 1. */
   readonly attempts?: number;
-  /**
-   * How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default:
-   * 20,000. After a minute the marker has expired: it is still unknown whether the transaction took effect,
-   * but it can't do so any more.
-   */
+  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. After a minute the commit marker has expired. It then remains unknown whether the transaction took effect, but the transaction can't take effect any more. */
   readonly resolveTimeoutMs?: number | undefined;
-  /**
-   * Called if the response is lost. Returns the signal that ends the search for the outcome. Default:
-   * `signal` ends that too.
-   */
+  /** Called if the response is lost. Returns the signal that cancels the search for the outcome. Default: the option `signal` cancels the search too. */
   readonly unanswered?: () => AbortSignal;
 }
 
 /**
  * Builds a transaction just before it is sent.
  *
- * @param proof A condition that holds once this transaction has taken effect, until its response has arrived.
+ * @param appliedCondition A condition that holds from when this transaction has taken effect until its response has arrived.
  */
-export type PlanBuilder = (marker: Marker, proof: Condition) => TransactionPlan;
+export type PlanBuilder = (marker: Marker, appliedCondition: Condition) => TransactionPlan;
 
 const DEFAULT_RESOLVE_TIMEOUT_MS = 20_000;
 
 /**
- * Commits a transaction together with a marker, and returns what became of it.
+ * Commits a transaction together with a commit marker (a key that records whether the transaction took effect), and returns the transaction's outcome.
  *
- * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
+ * @throws {QuorateError} `definite`: the cluster rejected the transaction. `unknown`: the outcome couldn't be found in time.
  */
 export async function commitWithKnownOutcome(
   planOrBuilder: TransactionPlan | PlanBuilder,
@@ -106,14 +99,14 @@ export async function commitWithKnownOutcome(
   const { client, markers, randomId } = dependencies;
   const marker = await markers.take(options.signal);
   const attemptId = randomId().toString(36);
-  const { isUnchanged, holds, put, get } = markerOperations(marker);
-  const plan = typeof planOrBuilder === "function" ? planOrBuilder(marker, holds(attemptId)) : planOrBuilder;
+  const { isUnchanged, holds: markerHasValue, put: putMarker, get: getMarker } = markerOperations(marker);
+  const plan = typeof planOrBuilder === "function" ? planOrBuilder(marker, markerHasValue(attemptId)) : planOrBuilder;
   try {
     const response = await client
       .txn()
       .if(...plan.conditions, isUnchanged)
-      .then(...plan.then, put(attemptId))
-      .else(...plan.otherwise, get)
+      .then(...plan.then, putMarker(attemptId))
+      .else(...plan.otherwise, getMarker)
       .commit({ ...stepOptions(options.attempts), signal: options.signal });
     const result = { ...response, results: response.results.slice(0, -1) };
     if (response.succeeded) marker.revision = response.revision;
@@ -127,12 +120,12 @@ export async function commitWithKnownOutcome(
     if (!(error instanceof QuorateError)) throw error;
     if (error.outcome === "unknown")
       return resolveUnknownOutcome(marker, attemptId, options, error, dependencies);
-    // The lease of the marker or one of the caller's is gone.
+    // A lease is gone: either the commit marker's lease, or one of the caller's leases.
     if (error.code === "NOT_FOUND") markers.deleted(marker);
     else {
       markers.giveBack(marker);
       if (!isPermissionDenied(error)) throw error;
-      await moveMarkers(error, marker, options, dependencies);
+      await switchMarkerPrefix(error, marker, options, dependencies);
     }
     if (isRetry) throw error;
     return commitWithKnownOutcome(planOrBuilder, options, dependencies, true);
@@ -140,12 +133,11 @@ export async function commitWithKnownOutcome(
 }
 
 /**
- * Chooses a prefix where the user may write markers. The cluster doesn't tell which key it has refused, so
- * markers are tried alone.
+ * After a permission denial, chooses a key prefix under which the user may write commit markers. The cluster doesn't say which key it has denied, so each prefix is probed in a separate request.
  *
- * @throws {AccessError} The marker was not at fault, or the user has no right to any prefix.
+ * @throws {AccessError} The marker didn't cause the denial, or the user may write under none of the prefixes.
  */
-async function moveMarkers(
+async function switchMarkerPrefix(
   denial: AccessError,
   marker: Marker,
   { attempts, signal }: CommitOptions,
@@ -156,17 +148,13 @@ async function moveMarkers(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  // The prefix holds the user's name, URI-encoded. That leaves these characters, which a shell would
-  // interpret.
+  // The prefix holds the user's name, URI-encoded. URI encoding leaves these characters unescaped, and a shell would interpret them.
   const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
   const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);
 }
 
-/**
- * Finds the outcome of a transaction whose response was lost. It first fences that transaction, so that it
- * can't take effect later.
- */
+/** Finds the outcome of a transaction whose response was lost. First a second transaction overwrites the commit marker, so that the lost transaction can't take effect later. */
 async function resolveUnknownOutcome(
   marker: Marker,
   attemptId: string,
@@ -175,16 +163,16 @@ async function resolveUnknownOutcome(
   dependencies: CommitDependencies,
 ): Promise<Decision> {
   const { client, markers, clock } = dependencies;
-  const { resolveTimeoutMs: decideMs = DEFAULT_RESOLVE_TIMEOUT_MS } = options;
+  const { resolveTimeoutMs = DEFAULT_RESOLVE_TIMEOUT_MS } = options;
   const signal = options.unanswered?.() ?? options.signal;
-  const { isUnchanged, put, get } = markerOperations(marker);
+  const { isUnchanged, put: putMarker, get: getMarker } = markerOperations(marker);
   const fenceValue = `not ${attemptId}`;
-  const fence = client.txn().if(isUnchanged).then(put(fenceValue)).else(get);
+  const fence = client.txn().if(isUnchanged).then(putMarker(fenceValue)).else(getMarker);
   let response: TransactionResult;
   try {
     const commit = (attempts: number): Promise<TransactionResult> =>
       fence.commit({ ...stepOptions(attempts), signal });
-    response = await retryWithBackoff(commit, { clock, signal, retryForMs: decideMs });
+    response = await retryWithBackoff(commit, { clock, signal, retryForMs: resolveTimeoutMs });
   } catch {
     throw cause;
   }
@@ -194,23 +182,22 @@ async function resolveUnknownOutcome(
     markers.deleted(marker);
     throw cause;
   }
-  const fencedAt = markerKey?.modRevision ?? response.revision;
-  let appliedAt = markerKey?.text === attemptId ? markerKey.modRevision : undefined;
-  if (appliedAt === undefined && marker.revision === 0) {
-    const deadline = { signal, timeoutMs: Math.min(decideMs, DEFAULT_RESOLVE_TIMEOUT_MS) };
-    appliedAt = await withDeadline(deadline, dependencies, (ended) =>
-      findInHistory(marker, { attempt: attemptId, before: fencedAt, signal: ended }, dependencies),
+  const fenceRevision = markerKey?.modRevision ?? response.revision;
+  let appliedRevision = markerKey?.text === attemptId ? markerKey.modRevision : undefined;
+  if (appliedRevision === undefined && marker.revision === 0) {
+    const deadline = { signal, timeoutMs: Math.min(resolveTimeoutMs, DEFAULT_RESOLVE_TIMEOUT_MS) };
+    appliedRevision = await withDeadline(deadline, dependencies, (deadlineSignal) =>
+      findInHistory(marker, { attempt: attemptId, before: fenceRevision, signal: deadlineSignal }, dependencies),
     ).catch(() => Promise.reject(cause));
   }
-  marker.revision = fencedAt;
+  marker.revision = fenceRevision;
   markers.giveBack(marker);
-  if (appliedAt === undefined) return { kind: "never" };
-  return { kind: "applied", header: { ...response.header, revision: appliedAt } };
+  if (appliedRevision === undefined) return { kind: "never" };
+  return { kind: "applied", header: { ...response.header, revision: appliedRevision } };
 }
 
 /**
- * Searches the history of a new marker. That it is missing proves nothing: the transaction may have written
- * it, and another client may have deleted it since.
+ * Searches the history of a commit marker that didn't exist before the transaction. A missing marker proves nothing: the transaction may have written it, and another client may have deleted it since.
  *
  * @returns The revision at which the attempt wrote the marker, if it did.
  * @throws The history is compacted, or can't be read in time.
@@ -218,40 +205,37 @@ async function resolveUnknownOutcome(
 async function findInHistory(
   { key, since }: Marker,
   {
-    attempt,
-    before,
+    attempt: attemptId,
+    before: fenceRevision,
     signal,
   }: { readonly attempt: string; readonly before: number; readonly signal: AbortSignal | undefined },
   { watchKey }: CommitDependencies,
 ): Promise<number | undefined> {
   for await (const { revision, keyValue } of watchKey(key, { fromRevision: since + 1, signal })) {
-    if (keyValue.text === attempt) return revision;
-    if (revision >= before) return undefined;
+    if (keyValue.text === attemptId) return revision;
+    if (revision >= fenceRevision) return undefined;
   }
   throw new QuorateError("CANCELLED", "context canceled", "unknown");
 }
 
-/**
- * Returns the condition and the operations for a marker. Its key lies outside of all namespaces, so that it
- * doesn't show up among the caller's keys.
- */
+/** Returns the conditions and operations for a commit marker. The marker's key lies outside of all namespaces, so that it doesn't show up among the caller's keys. */
 function markerOperations({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;
-  readonly holds: (attempt: string) => Condition;
-  readonly put: (attempt: string) => Operation;
+  readonly holds: (value: string) => Condition;
+  readonly put: (value: string) => Operation;
   readonly get: Operation;
 } {
-  const outside = { isOutsideNamespace: true };
+  const absoluteKeyFlag = { isOutsideNamespace: true };
   return {
-    isUnchanged: { ...compare.modRevision(key, "=", revision), ...outside },
-    holds: (attempt) => ({ ...compare.value(key, "=", attempt), ...outside }),
-    put: (attempt) => ({ ...operation.put(key, attempt, { lease }), ...outside }),
-    get: { ...operation.get(key), ...outside },
+    isUnchanged: { ...compare.modRevision(key, "=", revision), ...absoluteKeyFlag },
+    holds: (value) => ({ ...compare.value(key, "=", value), ...absoluteKeyFlag }),
+    put: (value) => ({ ...operation.put(key, value, { lease }), ...absoluteKeyFlag }),
+    get: { ...operation.get(key), ...absoluteKeyFlag },
   };
 }
 
 /** Returns the key that the last operation has read. */
 function lastReadKey({ results }: TransactionResult): KeyValue | undefined {
-  const last: OperationResult | undefined = results.at(-1);
-  return last?.kind === "range" ? last.keyValues[0] : undefined;
+  const lastResult: OperationResult | undefined = results.at(-1);
+  return lastResult?.kind === "range" ? lastResult.keyValues[0] : undefined;
 }

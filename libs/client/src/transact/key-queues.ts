@@ -20,14 +20,11 @@ interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   lastWriteAt: number;
-  /**
-   * The pipelining window: how many commits may be in flight behind the first. Each success adds one, so
-   * failures never waste more work than was useful.
-   */
+  /** The pipelining window: how many commits may be in flight behind the first commit. Each successful commit widens the window by one, so failures never waste more work than was useful. */
   window: number;
 }
 
-const WINDOW_MAX = 128;
+const PIPELINING_WINDOW_MAX = 128;
 
 /**
  * Per-key queues in which the transactions of one client wait for a key that they all want to change.
@@ -39,7 +36,7 @@ const WINDOW_MAX = 128;
 export class KeyQueues {
   readonly #queues = new Map<string, KeyQueue>();
   /** The keys whose values have arrived in this turn of the event loop. */
-  readonly #justRead = new Set<string>();
+  readonly #keysReadThisTurn = new Set<string>();
 
   constructor(private readonly scheduler: Scheduler) {}
 
@@ -51,7 +48,7 @@ export class KeyQueues {
     return [...waiter.keys].every((key) => firstWaiter(this.#queues.get(key)) === waiter);
   }
 
-  /** Returns the in-flight write on whose result a waiter may run now, if there is one. */
+  /** Returns the in-flight write on whose result a waiter may run speculatively now, if there is such a write. */
   precedingWrite(waiter: KeyWaiter, key: string): InFlightWrite | undefined {
     const queue = this.#queues.get(key);
     const next = queue && nextWaiter(queue);
@@ -61,9 +58,9 @@ export class KeyQueues {
   /** Wakes the next waiter of a key's queue, if it may proceed. */
   advance(key: string): void {
     const queue = this.#queues.get(key);
-    const { waiter, precedingWrite: behind } = (queue && nextWaiter(queue)) ?? {};
+    const { waiter, precedingWrite } = (queue && nextWaiter(queue)) ?? {};
     if (waiter === undefined) return;
-    if (behind === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.maySpeculate) waiter.wake();
+    if (precedingWrite === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.maySpeculate) waiter.wake();
   }
 
   /** Turns pipelining off for a key until this many commits have succeeded. */
@@ -72,21 +69,18 @@ export class KeyQueues {
     if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
   }
 
-  /**
-   * Lets the first of the calls that have read a key together run ahead, so that the others see whether it
-   * writes the key.
-   */
+  /** When several calls have read a key at the same time, lets the first call run ahead. The other calls then see whether the first call writes the key. */
   async letFirstReaderRun(key: string): Promise<void> {
-    if (this.#justRead.has(key)) return new Promise((resolve) => this.scheduler.post(resolve));
-    if (this.#justRead.size === 0) this.scheduler.post(() => this.#justRead.clear());
-    this.#justRead.add(key);
+    if (this.#keysReadThisTurn.has(key)) return new Promise((resolve) => this.scheduler.post(resolve));
+    if (this.#keysReadThisTurn.size === 0) this.scheduler.post(() => this.#keysReadThisTurn.clear());
+    this.#keysReadThisTurn.add(key);
   }
 
   recordWrite(waiter: KeyWaiter, now: number): void {
     for (const key of waiter.keys) {
       const queue = this.#queues.get(key)!;
       queue.lastWriteAt = now;
-      queue.window = Math.min(WINDOW_MAX, queue.window + 1);
+      queue.window = Math.min(PIPELINING_WINDOW_MAX, queue.window + 1);
     }
   }
 
@@ -125,22 +119,16 @@ export class KeyQueues {
 export interface KeyTicketOptions {
   /** After this time the call stops waiting, and proceeds out of order. */
   readonly timeoutMs: number;
-  /**
-   * The upper bound of the total wait. `timeoutMs` restarts with each write of a call that is ahead of this
-   * one.
-   */
+  /** The upper bound of the total wait. A bound is needed because `timeoutMs` restarts whenever a call ahead of this call writes. */
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
   /** Called when the call has to wait for others. */
   readonly onWait: () => void;
-  /**
-   * Whether the function may run on the result of a commit that is still in flight. It runs again if that
-   * commit fails.
-   */
+  /** Whether the transaction function may run on the result of a commit that is still in flight. The function runs again if that commit fails. */
   readonly maySpeculate: boolean;
 }
 
-/** One call's position in the queues of its keys. Disposing of it lets the next call proceed. */
+/** One call's position in the queues of its keys. Disposing of the ticket lets the next call proceed. */
 export class KeyTicket implements Disposable {
   readonly #waiter: KeyWaiter;
   readonly #deadlineMax: number;
@@ -175,7 +163,7 @@ export class KeyTicket implements Disposable {
   /**
    * Waits behind the calls that change a key.
    *
-   * @returns The write on whose result the function is to run, in place of a read.
+   * @returns An in-flight write whose result the function should use instead of reading the key, or `undefined` if it should read.
    * @throws {QuorateError} CANCELLED
    */
   async waitToRead(key: string): Promise<InFlightWrite | undefined> {
@@ -186,17 +174,14 @@ export class KeyTicket implements Disposable {
     keyQueues.join(waiter, key);
     // The commit that woke this waiter may have failed since.
     while (this.isQueued && !keyQueues.isFirst(waiter)) {
-      const sent = keyQueues.precedingWrite(waiter, key);
-      if (sent !== undefined) return sent;
+      const precedingWrite = keyQueues.precedingWrite(waiter, key);
+      if (precedingWrite !== undefined) return precedingWrite;
       await this.#wait();
     }
     return undefined;
   }
 
-  /**
-   * Lets the next call in the queue of `key` run on the result of this call's commit. `undefined` means that
-   * the commit has failed.
-   */
+  /** Lets the next call in the queue of `key` run speculatively on the result of this call's commit. A `write` of `undefined` means that the commit has failed. */
   setInFlightWrite(key: string, write: InFlightWrite | undefined): void {
     this.#waiter.inFlightWrite = write;
     this.#waiter.isReader = false;
@@ -233,7 +218,7 @@ export class KeyTicket implements Disposable {
 
   [Symbol.dispose](): void {
     this.#leaveAllBut([]);
-    this.#waiter.wake(); // a read that the function hasn't awaited may still wait
+    this.#waiter.wake(); // a read that the function hasn't awaited may still be waiting in a queue
   }
 
   #leaveAllBut(keys: readonly string[]): void {
@@ -259,14 +244,14 @@ export class KeyTicket implements Disposable {
       );
     };
     let timer: Timer | undefined;
-    const check = (): void => {
+    const checkDeadline = (): void => {
       extendDeadline();
       const remainingMs = this.#deadline - clock.now();
-      if (remainingMs > 0) return void (timer = clock.setTimer(remainingMs, check));
+      if (remainingMs > 0) return void (timer = clock.setTimer(remainingMs, checkDeadline));
       this.release();
       this.#waiter.wake();
     };
-    check();
+    checkDeadline();
     try {
       await untilAborted(woken, signal);
       extendDeadline();
@@ -282,15 +267,15 @@ export class KeyTicket implements Disposable {
  */
 function nextWaiter({
   waiters,
-  window,
+  window: pipeliningWindow,
 }: KeyQueue): { readonly waiter: KeyWaiter; readonly precedingWrite: InFlightWrite | undefined } | undefined {
-  let behind: InFlightWrite | undefined;
-  let count = 0;
+  let precedingWrite: InFlightWrite | undefined;
+  let inFlightCount = 0;
   for (const waiter of waiters) {
-    if (waiter.inFlightWrite === undefined) return { waiter, precedingWrite: behind };
-    behind = waiter.inFlightWrite;
-    count = count + 1;
-    if (count > window) break;
+    if (waiter.inFlightWrite === undefined) return { waiter, precedingWrite };
+    precedingWrite = waiter.inFlightWrite;
+    inFlightCount = inFlightCount + 1;
+    if (inFlightCount > pipeliningWindow) break;
   }
   return undefined;
 }

@@ -7,47 +7,36 @@ import { stepOptions } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
-/**
- * A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost,
- * it shows whether the transaction took effect. One transaction at a time uses it.
- */
+/** A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost, the marker shows whether the transaction took effect. Only one transaction uses a marker at a time. */
 export interface Marker {
   readonly key: string;
-  /** The beginning of the key. Reservations are kept there too. */
+  /** The prefix of the marker's key. The keys with which calls reserve contended keys lie under the same prefix. */
   readonly prefix: string;
   readonly lease: bigint;
   /** A revision at which the marker didn't exist yet. */
   readonly since: number;
-  /** The revision of its last change. 0: it doesn't exist yet. */
+  /** The revision of the marker's last change, or 0 if the marker doesn't exist yet. */
   revision: number;
 }
 
-/**
- * The marker prefix of clients without a user, and of users who have no permission for a prefix of their own.
- */
+/** The key prefix of commit markers for clients without a user, and for users who have no permission for their own prefix. */
 export const SHARED_PREFIX = "quorate/transactions/";
-/** Markers are deleted after this time. Their lease is never renewed. */
-const TTL_SECONDS = 60;
-/**
- * The least lifetime that a marker must have left when a transaction gets it. Finding the transaction's
- * outcome takes less.
- */
-const LIFETIME_MS_MIN = 40_000;
-/** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
+/** The TTL of the lease of commit markers. A lease with markers is never renewed, so the markers are deleted after this time. */
+const MARKER_TTL_SECONDS = 60;
+/** The minimum lifetime that a commit marker must have left when a transaction gets it. Finding the outcome of a transaction takes less than this time. */
+const REMAINING_LIFETIME_MS_MIN = 40_000;
+/** How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be reached at all. */
 const GRANT_RETRY_MS = 10_000;
-/**
- * How long after `keepReady` an idle client keeps a lease ready for its next marker. After that, it sends no
- * more requests.
- */
+/** How long after `keepReady` an idle client keeps a lease ready for its next commit marker. After that time, the idle client sends no more requests. */
 const KEEP_READY_MS = 600_000;
 /** A lease that is kept ready is refreshed this long before it would be too old to use. */
 const REFRESH_AHEAD_MS = 2000;
 
 interface MarkerLease {
   readonly id: bigint;
-  /** When the lease expires, on the client's clock. It is never later than the expiry in the cluster. */
+  /** When the lease expires, on the client's clock. This time is never later than the expiry in the cluster. */
   endsAt: number;
-  /** Markers that no transaction uses. */
+  /** The commit markers of this lease that no transaction is using. */
   readonly free: Marker[];
   markerCount: number;
   /** The newest revision that the store is known to have reached. */
@@ -60,47 +49,44 @@ interface MarkerClient {
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
-/** The pool of a client's commit markers. It holds as many as the client has had concurrent transactions. */
+/** The pool of a client's commit markers: the keys that show whether a transaction took effect if its response is lost. The pool grows to the peak number of concurrent transactions. */
 export class Markers {
   #lease: MarkerLease | undefined;
-  #granting: Promise<void> | undefined;
+  #pendingGrant: Promise<void> | undefined;
   /** Whether markers use `SHARED_PREFIX`. `undefined` until the user's own prefix has been tried. */
   #usesSharedPrefix: boolean | undefined;
-  #readyUntil = 0;
+  #keepReadyUntil = 0;
   /** Set while the lease is kept ready. */
-  #timer: Timer | undefined;
+  #refreshTimer: Timer | undefined;
   #isClosed = false;
 
   constructor(
     private readonly client: () => MarkerClient,
     private readonly clock: Clock,
     private readonly user: () => string | undefined,
-    /** Keeps a task out of the trace of the call that has caused it. */
+    /** Runs a task outside the trace of the call that caused the task. */
     private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
 
-  /**
-   * A revision that the store had at most 20 s ago. `undefined` if the next transaction has to wait for a
-   * lease.
-   */
+  /** A revision that the store had at most 20 s ago, because a lease is used only for the first 20 s of its TTL. `undefined` if there is no usable lease. */
   get recentRevision(): number | undefined {
-    return this.#usableMs < 0 ? undefined : this.#lease!.revision;
+    return this.#leaseUsableForMs < 0 ? undefined : this.#lease!.revision;
   }
 
   /**
    * Keeps a lease ready, so that the next transaction need not wait for a grant, even after an idle period.
    */
   keepReady(): void {
-    this.#readyUntil = this.clock.now() + KEEP_READY_MS;
-    if (this.#timer === undefined) this.#scheduleRefresh();
+    this.#keepReadyUntil = this.clock.now() + KEEP_READY_MS;
+    if (this.#refreshTimer === undefined) this.#scheduleRefresh();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#refreshTimer?.cancel();
   }
 
-  /** The prefixes that the user may have a right to. The user's own comes first. */
+  /** The key prefixes under which the user may be allowed to write commit markers. The user's own prefix comes first. */
   get prefixes(): readonly [string, ...string[]] {
     const user = this.user();
     return user === undefined
@@ -108,15 +94,12 @@ export class Markers {
       : [`quorate/users/${encodeURIComponent(user)}/`, SHARED_PREFIX];
   }
 
-  /** Makes the next markers begin with one of `prefixes`. */
+  /** Selects the key prefix of future commit markers. `prefix` must be one of `prefixes`. */
   moveTo(prefix: string): void {
     this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
-  /**
-   * Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the
-   * revision that is compared.
-   */
+  /** Returns whether the user may read and write keys under `prefix`. The probe writes nothing, because its condition compares a revision that no key has. */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
     const probe = this.client()
@@ -130,17 +113,21 @@ export class Markers {
     );
   }
 
-  /** @throws {QuorateError} The cluster grants no lease, or the signal was aborted. */
+  /**
+   * Takes a commit marker from the pool, or creates a new marker.
+   *
+   * @throws {QuorateError} The cluster grants no lease, or the signal was aborted.
+   */
   async take(signal?: AbortSignal): Promise<Marker> {
-    while (this.#usableMs < 0) await untilAborted(this.#grantOnce(), signal);
+    while (this.#leaseUsableForMs < 0) await untilAborted(this.#grantOnce(), signal);
     const lease = this.#lease!;
     const prefix = this.#usesSharedPrefix === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
     if (marker?.prefix === prefix) return marker;
     lease.markerCount += 1;
-    const name = BigInt.asUintN(64, lease.id).toString(16);
+    const leaseIdHex = BigInt.asUintN(64, lease.id).toString(16);
     return {
-      key: `${prefix}${name}/${lease.markerCount}`,
+      key: `${prefix}${leaseIdHex}/${lease.markerCount}`,
       prefix,
       lease: lease.id,
       since: lease.revision,
@@ -148,7 +135,7 @@ export class Markers {
     };
   }
 
-  /** Takes back a marker whose revision is known. One that isn't given back is never used again. */
+  /** Returns a commit marker to the pool. The marker's revision must be known. A marker that isn't returned is never used again. */
   giveBack(marker: Marker): void {
     if (this.#lease?.id !== marker.lease) return;
     this.#lease.free.push(marker);
@@ -161,28 +148,25 @@ export class Markers {
   }
 
   /** The milliseconds for which new transactions may still use the lease. */
-  get #usableMs(): number {
-    return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - LIFETIME_MS_MIN;
+  get #leaseUsableForMs(): number {
+    return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - REMAINING_LIFETIME_MS_MIN;
   }
 
   #scheduleRefresh(): void {
     if (this.#isClosed) return;
-    const stop = (): void => void (this.#timer = undefined);
-    this.#timer = this.clock.setTimer(Math.max(0, this.#usableMs - REFRESH_AHEAD_MS), () => {
-      if (this.clock.now() > this.#readyUntil) return stop();
+    const stopRefreshing = (): void => void (this.#refreshTimer = undefined);
+    this.#refreshTimer = this.clock.setTimer(Math.max(0, this.#leaseUsableForMs - REFRESH_AHEAD_MS), () => {
+      if (this.clock.now() > this.#keepReadyUntil) return stopRefreshing();
       // After a failure, the next transaction asks for a lease itself.
-      this.inBackground(() => this.#refreshLease()).then(() => this.#scheduleRefresh(), stop);
+      this.inBackground(() => this.#refreshLease()).then(() => this.#scheduleRefresh(), stopRefreshing);
     });
   }
 
-  /**
-   * Refreshes the lease that is kept ready. One without markers is renewed and not replaced, because a
-   * renewal writes nothing to the Raft log.
-   */
+  /** Refreshes the lease that is kept ready. A lease without markers is renewed instead of replaced, because a renewal writes nothing to the Raft log. */
   async #refreshLease(): Promise<void> {
     const lease = this.#lease;
     const sentAt = this.clock.now();
-    if (this.#usableMs > REFRESH_AHEAD_MS) return;
+    if (this.#leaseUsableForMs > REFRESH_AHEAD_MS) return;
     if (lease?.markerCount === 0) {
       const onHeader = ({ revision }: { readonly revision: number }): void =>
         void (lease.revision = revision);
@@ -194,20 +178,19 @@ export class Markers {
   }
 
   #grantOnce(): Promise<void> {
-    return (this.#granting ??= this.#grant().finally(() => (this.#granting = undefined)));
+    return (this.#pendingGrant ??= this.#grant().finally(() => (this.#pendingGrant = undefined)));
   }
 
   async #grant(): Promise<void> {
     const grant = async (attempts: number): Promise<void> => {
       const sentAt = this.clock.now();
-      // It is safe to repeat: a lease whose response was lost has no keys and expires.
+      // The grant is safe to repeat: a lease whose response was lost has no keys and expires.
       let revision = 0;
-      const { id, ttlSeconds } = await this.client().grantLease(TTL_SECONDS, {
+      const { id, ttlSeconds } = await this.client().grantLease(MARKER_TTL_SECONDS, {
         ...stepOptions(attempts),
         onHeader: (header) => (revision = header.revision),
       });
-      // Test the permission for the user's own prefix now. If a transaction were the first to try and its
-      // rejection were lost, nothing could tell its outcome.
+      // Test the permission for the user's own prefix now. Otherwise a transaction would be the first to use the prefix. If the cluster denied that transaction and the response were lost, its outcome couldn't be found.
       const [userPrefix] = this.prefixes;
       if (userPrefix !== SHARED_PREFIX)
         this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));

@@ -5,9 +5,9 @@ import type { TransactionResult } from "../values/results";
 import type { Marker } from "./markers";
 import { withAbsoluteKey } from "./transaction-scope";
 
-/** The most keys of a call that it reserves, or whose reservations it respects. */
-const KEYS_MAX = 4;
-/** The longest time for which a call makes others wait. */
+/** The maximum number of keys that one call reserves, or checks for other calls' reservations. */
+const RESERVED_KEYS_MAX = 4;
+/** The maximum time for which a call's reservation makes other calls wait. */
 const RESERVED_MS_MAX = 5000;
 
 export interface ReservationKeys {
@@ -18,27 +18,24 @@ export interface ReservationKeys {
 }
 
 /**
- * Prevents starvation: a call that keeps losing conflicts asks the calls of all clients of its user to wait
- * for one attempt. Without it, a slow function would never win against fast ones.
+ * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. The calls of all clients of the same user then wait. Without reservations, a slow transaction function would never win against fast functions.
  *
- * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its
- * call waits that long. After that the call ignores it, so a client that dies with a reservation blocks
- * nobody.
+ * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails, and its call waits that long. After that the call ignores the reservation, so a client that dies with a reservation blocks nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
   isHeld = false;
-  /** The call has made or waited out all reservations up to this revision. */
-  #knownRevision = 0;
+  /** This call ignores reservations up to this revision, because it has made them itself or has already waited for them. */
+  #handledReservationsRevision = 0;
   /** The reservation keys that the last commit has checked. */
   #checkedKeys: readonly string[] = [];
   /** The reservations that the next commit deletes if it succeeds. */
   #keysToDelete: readonly string[] = [];
 
   /**
-   * Adds the steps for reservations to a commit.
+   * Adds to a commit the conditions and operations that check, make and delete reservations.
    *
-   * @param reserveMs Reserves the keys for so long if the commit fails and nobody else has reserved them.
+   * @param reserveMs If set, the keys are reserved for this long if the commit fails and nobody else has reserved them.
    */
   wrapPlan(
     plan: TransactionPlan,
@@ -46,35 +43,34 @@ export class Reservation {
     { prefix, lease }: Marker,
     reserveMs: number | undefined,
   ): TransactionPlan {
-    const respected = reservationKeysFor(changed, prefix);
+    const reservationKeysToRespect = reservationKeysFor(changed, prefix);
     const checkedKeys =
-      reserveMs === undefined ? respected : reservationKeysFor([...changed, ...read], prefix);
+      reserveMs === undefined ? reservationKeysToRespect : reservationKeysFor([...changed, ...read], prefix);
     this.#checkedKeys = checkedKeys;
     const otherwise = checkedKeys.map((key) => operation.get(key));
     if (reserveMs !== undefined) {
       const value = `${Math.ceil(Math.min(RESERVED_MS_MAX, reserveMs))}`;
-      const conditions = checkedKeys.map((key) => this.#isFree(key));
+      const conditions = checkedKeys.map((key) => this.#noNewReservationCondition(key));
       const then = checkedKeys.map((key) => operation.put(key, value, { lease }));
       otherwise.push(operation.txn({ conditions, then, otherwise: [] }));
     }
     return {
-      conditions: [...plan.conditions, ...respected.map((key) => withAbsoluteKey(this.#isFree(key)))],
+      conditions: [...plan.conditions, ...reservationKeysToRespect.map((key) => withAbsoluteKey(this.#noNewReservationCondition(key)))],
       then: [...plan.then, ...this.#keysToDelete.map((key) => withAbsoluteKey(operation.delete(key)))],
       otherwise: otherwise.map(withAbsoluteKey),
     };
   }
 
   /**
-   * Processes the response of a commit whose conditions failed. Returns how many milliseconds other calls
-   * have reserved.
+   * Processes the response of a commit whose conditions failed.
    *
-   * @returns The milliseconds that other calls have asked for.
+   * @returns How many milliseconds this call must wait for other calls' reservations.
    */
   onConflict({ results, revision }: TransactionResult): number {
     const reservations = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
-    const newReservations = reservations.filter(({ modRevision }) => modRevision > this.#knownRevision);
+    const newReservations = reservations.filter(({ modRevision }) => modRevision > this.#handledReservationsRevision);
     this.isHeld = results.some((result) => result.kind === "txn" && result.succeeded);
-    this.#knownRevision = revision;
+    this.#handledReservationsRevision = revision;
     this.#keysToDelete = this.isHeld || reservations.length > 0 ? this.#checkedKeys : [];
     return Math.min(
       RESERVED_MS_MAX,
@@ -82,17 +78,14 @@ export class Reservation {
     );
   }
 
-  #isFree(key: string): Condition {
-    return compare.modRevision(key, "<", this.#knownRevision + 1);
+  #noNewReservationCondition(key: string): Condition {
+    return compare.modRevision(key, "<", this.#handledReservationsRevision + 1);
   }
 }
 
-/**
- * Returns the reservation keys for some keys. They are named by a hash, because users who may not read a key
- * may read its reservation.
- */
+/** Returns the keys that hold the reservations of the given keys. Reservation keys are named by a hash, because a user who may not read a key may still read its reservation. */
 function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
-  return [...new Set(keys)].slice(0, KEYS_MAX).map((key) => {
+  return [...new Set(keys)].slice(0, RESERVED_KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;
   });
 }

@@ -24,18 +24,12 @@ import {
 } from "./commit-with-known-outcome";
 import { WRITES_MAX } from "./transaction-scope";
 
-/**
- * An internal option that lets the first commit of a `transact` join a group commit. It is a symbol, so that
- * applications can't set it.
- */
+/** The key of an internal option that lets the first commit of a `transact` call join a group commit. The key is a symbol, so that applications can't set this option. */
 export const SHARING = Symbol("sharing");
 
 export interface Sharing {
   readonly commits: SharedCommits | undefined;
-  /**
-   * How many of the commit's conditions are on keys that only this call writes. A commit with more conditions
-   * is sent alone.
-   */
+  /** How many of the commit's conditions are on keys that only this call writes. A commit with more conditions than this can't join a group commit, and is sent alone. */
   readonly ownConditionsMax: number;
 }
 
@@ -44,20 +38,20 @@ export interface SharedCommitsDependencies extends CommitDependencies {
   readonly spans: Pick<ClientSpans, "context">;
 }
 
-interface Part {
+interface GroupCommitPart {
   readonly plan: TransactionPlan;
-  /** The keys that it writes, as binary strings. */
+  /** The keys that this part writes, as binary strings. */
   readonly keys: readonly string[];
   readonly signal: AbortSignal | undefined;
 }
 
-type WaitingPart = Part & PromiseWithResolvers<Decision | undefined>;
+type WaitingPart = GroupCommitPart & PromiseWithResolvers<Decision | undefined>;
 
-const BYTES_MAX = 256 * 1024;
+const GROUP_BYTES_MAX = 256 * 1024;
 
 export class SharedCommits {
-  #waiting: WaitingPart[] = [];
-  /** The most writes of a shared transaction. It is lowered if the cluster's limits are below the default. */
+  #waitingParts: WaitingPart[] = [];
+  /** The maximum number of writes in a group commit. The number is lowered if the cluster's limits turn out to be below the default. */
   #writesMax = WRITES_MAX;
 
   constructor(private readonly dependencies: SharedCommitsDependencies) {}
@@ -68,34 +62,34 @@ export class SharedCommits {
    * @returns `undefined` if the part has had no effect, and must be committed alone.
    * @throws As {@link commitWithKnownOutcome} does.
    */
-  commit(part: Part): Promise<Decision | undefined> | undefined {
+  commit(part: GroupCommitPart): Promise<Decision | undefined> | undefined {
     const { scheduler = systemScheduler, spans } = this.dependencies;
-    // A call has only one trace, so a sampled job needs a call of its own.
+    // A request carries only one trace context, so a job whose trace is sampled is committed alone.
     if (isSampled(spans.context())) return undefined;
-    const waiting = { ...part, ...Promise.withResolvers<Decision | undefined>() };
-    if (this.#waiting.push(waiting) === 1) scheduler.post(this.#flush);
-    return waiting.promise;
+    const waitingPart = { ...part, ...Promise.withResolvers<Decision | undefined>() };
+    if (this.#waitingParts.push(waitingPart) === 1) scheduler.post(this.#flush);
+    return waitingPart.promise;
   }
 
   readonly #flush = (): void => {
     let group: WaitingPart[] = [];
-    let keys = new Set<string>();
-    let bytes = 0;
-    for (const part of this.#waiting.splice(0)) {
+    let groupKeys = new Set<string>();
+    let groupBytes = 0;
+    for (const part of this.#waitingParts.splice(0)) {
       const size = estimatePartBytes(part);
-      if (part.signal?.aborted === true || size > BYTES_MAX / 2 || part.keys.some((key) => keys.has(key))) {
+      if (part.signal?.aborted === true || size > GROUP_BYTES_MAX / 2 || part.keys.some((key) => groupKeys.has(key))) {
         part.resolve(undefined);
         continue;
       }
-      if (keys.size + part.keys.length > this.#writesMax || bytes + size > BYTES_MAX) {
+      if (groupKeys.size + part.keys.length > this.#writesMax || groupBytes + size > GROUP_BYTES_MAX) {
         void this.#send(group);
         group = [];
-        keys = new Set();
-        bytes = 0;
+        groupKeys = new Set();
+        groupBytes = 0;
       }
       group.push(part);
-      for (const key of part.keys) keys.add(key);
-      bytes += size;
+      for (const key of part.keys) groupKeys.add(key);
+      groupBytes += size;
     }
     void this.#send(group);
   };
@@ -120,14 +114,10 @@ export class SharedCommits {
   }
 }
 
-/**
- * Combines the abort signals of a group commit. The first aborted part ends the shared call, because only
- * that shows whether the call was sent. If it was, the search for its outcome continues as long as one part
- * waits.
- */
+/** Combines the abort signals of the parts of a group commit. The first part that is aborted cancels the shared request, because only cancelling shows whether the request was already sent. If it was sent, the search for its outcome continues as long as any part is still waiting. */
 class SharedAborts implements Disposable {
-  readonly #first = new AbortController();
-  readonly #all = new AbortController();
+  readonly #firstAbortController = new AbortController();
+  readonly #allAbortedController = new AbortController();
   readonly #signals: ReadonlySet<AbortSignal>;
   #isResponseLost = false;
 
@@ -137,12 +127,12 @@ class SharedAborts implements Disposable {
   }
 
   get options(): CommitOptions {
-    const unanswered = (): AbortSignal => {
+    const onResponseLost = (): AbortSignal => {
       this.#isResponseLost = true;
       this.#onAbort();
-      return this.#all.signal;
+      return this.#allAbortedController.signal;
     };
-    return { signal: this.#first.signal, unanswered };
+    return { signal: this.#firstAbortController.signal, unanswered: onResponseLost };
   }
 
   [Symbol.dispose](): void {
@@ -150,19 +140,16 @@ class SharedAborts implements Disposable {
   }
 
   readonly #onAbort = (): void => {
-    if (!this.#isResponseLost) return this.#first.abort();
-    const aborted = this.parts.filter(({ signal }) => signal?.aborted === true);
-    for (const { signal, reject } of aborted)
+    if (!this.#isResponseLost) return this.#firstAbortController.abort();
+    const abortedParts = this.parts.filter(({ signal }) => signal?.aborted === true);
+    for (const { signal, reject } of abortedParts)
       reject(new QuorateError("CANCELLED", "context canceled", "unknown", { cause: signal!.reason }));
-    if (aborted.length === this.parts.length) this.#all.abort();
+    if (abortedParts.length === this.parts.length) this.#allAbortedController.abort();
   };
 }
 
-/**
- * Returns the error for the parts that were not aborted. To them, a call that another part cancelled with an
- * unknown outcome is an outage.
- */
-function errorForOtherParts(error: unknown, parts: readonly Part[]): unknown {
+/** Returns the error for the parts of a group commit that were not aborted. If another part has cancelled the shared request and the outcome is unknown, these parts get UNAVAILABLE, as in an outage. */
+function errorForOtherParts(error: unknown, parts: readonly GroupCommitPart[]): unknown {
   const isAbort =
     error instanceof QuorateError &&
     error.code === "CANCELLED" &&
@@ -172,7 +159,7 @@ function errorForOtherParts(error: unknown, parts: readonly Part[]): unknown {
     : error;
 }
 
-function estimatePartBytes({ plan, keys }: Part): number {
-  const values = plan.then.reduce((sum, { message }) => sum + (message.requestPut?.value?.length ?? 0), 0);
-  return keys.reduce((sum, key) => sum + key.length, values);
+function estimatePartBytes({ plan, keys }: GroupCommitPart): number {
+  const valueBytes = plan.then.reduce((sum, { message }) => sum + (message.requestPut?.value?.length ?? 0), 0);
+  return keys.reduce((sum, key) => sum + key.length, valueBytes);
 }

@@ -23,7 +23,7 @@ export class InFlightWrite {
   /** Set once the write has taken effect. */
   header: ResponseHeader | undefined;
   hasEnded = false;
-  readonly #ended = Promise.withResolvers<void>();
+  readonly #endResolvers = Promise.withResolvers<void>();
 
   constructor(
     { before, after }: { readonly before: KeyValue; readonly after: KeyValue },
@@ -34,29 +34,28 @@ export class InFlightWrite {
   }
 
   get whenEnded(): Promise<void> {
-    return this.#ended.promise;
+    return this.#endResolvers.promise;
   }
 
-  /** @param header `undefined` if the write has failed, or if its outcome is unknown. */
+  /**
+   * Records that the write has ended.
+   *
+   * @param header `undefined` if the write has failed, or if its outcome is unknown.
+   */
   ended(header: ResponseHeader | undefined): void {
     this.header = header;
     this.hasEnded = true;
-    this.#ended.resolve();
+    this.#endResolvers.resolve();
   }
 }
 
-/** A placeholder. No function sees this header, because its call ends with that of a real response. */
+/** A placeholder header for a speculative read. No caller sees this header, because each call ends with the header of a real response. */
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
-/**
- * The predicted state of a key after an in-flight write. One run of a function gets it in place of a read.
- */
+/** The predicted state of a key after an in-flight write. One run of a transaction function gets this state instead of reading the key. */
 export class SpeculativeRead {
   readonly keyValue: KeyValue;
-  /**
-   * True if the function has asked for the key's revision before that was known. It got 0, and must run
-   * again.
-   */
+  /** True if the transaction function has read the key's revision before that revision was known. The function got 0, and must run again. */
   wasRevisionNeeded = false;
   /** The write's revision, if it was read back because the write's outcome was unknown. */
   readBackRevision: number | undefined;
@@ -80,10 +79,7 @@ export class SpeculativeRead {
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 
-  /**
-   * Returns the error that aborts a function whose speculation was wrong, at its next read. The call doesn't
-   * fail with it.
-   */
+  /** Returns the error that aborts a transaction function at its next read, if its speculative read was wrong. The `transact` call doesn't fail with this error, but runs the function again. */
   static abortError(): QuorateError {
     const message =
       "the key was read before the last change of it was committed, so the function will be called again";
@@ -98,13 +94,13 @@ export class SpeculativeRead {
     return this.wasRevisionNeeded || (this.write.hasEnded && this.write.header === undefined);
   }
 
-  /** What a commit compares in place of the key's revision; `undefined` once that is known. */
+  /** The conditions that a commit checks instead of the key's revision. `undefined` once that revision is known. */
   get conditions(): Condition[] | undefined {
-    const { header, proof, after } = this.write;
+    const { header, proof: appliedCondition, after } = this.write;
     if (header !== undefined) return undefined;
     const { key } = this.keyValue;
     return [
-      proof,
+      appliedCondition,
       compare.version(key, "=", after.version),
       compare.createRevision(key, "=", after.createRevision),
     ];

@@ -23,16 +23,13 @@ import {
 
 export const TRANSACT_OPTIONS = {
   ...GUARD_OPTIONS,
-  /**
-   * Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it
-   * on a busy key succeed, up to 5 minutes.
-   */
+  /** Milliseconds after which no new attempt starts. Default: 30,000. While the call is queued for a busy key, the default timeout restarts whenever a call ahead of it succeeds, up to 5 minutes in total. */
   timeoutMs: MILLISECONDS,
-  /** How often the function may be called. Default: as often as the time allows. */
+  /** The maximum number of times that the function is called. Default: as often as the timeout allows. */
   attemptsMax: POSITIVE_INTEGER,
-  /** Ends the attempts. The error's `outcome` says whether the last one may have taken effect. */
+  /** Cancels the transaction. The error's `outcome` says whether the last attempt may have taken effect. */
   signal: SIGNAL,
-  /** Gets the header of the transaction, before the call resolves. Its revision is that of the writes. */
+  /** Called with the response header of the transaction, before the call resolves. The header's revision is the revision of the writes. */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type TransactOptions = OptionsOf<typeof TRANSACT_OPTIONS>;
@@ -46,7 +43,7 @@ export interface InnerTransactOptions extends TransactOptions {
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const TIMEOUT_MS_MAX = 300_000;
-/** The most keys that an error message lists. */
+/** The maximum number of keys that an error message lists. */
 const KEYS_IN_ERROR_MAX = 3;
 
 /**
@@ -75,12 +72,12 @@ export async function transact<T>(
     { timeoutMs, timeoutMsMax, signal, onWait: releasePermit, maySpeculate },
     dependencies,
   );
-  const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
-  using permit = entered instanceof Promise ? await entered : entered;
+  const permitOrPromise = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
+  using permit = permitOrPromise instanceof Promise ? await permitOrPromise : permitOrPromise;
   const guard = absoluteGuard(options.guard, dependencies.keys);
-  const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
+  const runWithGuard: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
   const attempts = new TransactionAttempts(
-    guarded,
+    runWithGuard,
     { signal, ticket, sharing: options[SHARING], hasAttemptsMax },
     dependencies,
   );
@@ -93,7 +90,7 @@ export async function transact<T>(
       if (result.header !== undefined) onHeader?.(result.header);
       return result.value;
     }
-    // A commit doesn't tell which of its conditions has failed.
+    // A commit doesn't say which of its conditions has failed, so check the guard separately.
     if (guard !== undefined && result.kind === "conflict")
       await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
         if (!isTemporary(error)) throw error;
@@ -106,10 +103,10 @@ export async function transact<T>(
 }
 
 function gaveUpError(attempts: number, result: FailedAttempt): QuorateError {
-  const gaveUp = `the transaction gave up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}`;
+  const messagePrefix = `the transaction gave up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}`;
   if (result.kind === "failed") {
     const { error } = result;
-    return new QuorateError(error.code, `${gaveUp}: ${error.message}`, "definite", {
+    return new QuorateError(error.code, `${messagePrefix}: ${error.message}`, "definite", {
       cause: error,
       failure: error.failure,
     });
@@ -118,7 +115,7 @@ function gaveUpError(attempts: number, result: FailedAttempt): QuorateError {
   if (result.keys.length > KEYS_IN_ERROR_MAX) shownKeys.push("…");
   return new QuorateError(
     "ABORTED",
-    `${gaveUp}: others changed what it reads (${shownKeys.join(", ")})`,
+    `${messagePrefix}: others changed what it reads (${shownKeys.join(", ")})`,
     "definite",
   );
 }

@@ -20,8 +20,8 @@ import { adviceFor, CallDeclaration, LIMIT, rejectOptions } from "../calls/optio
 
 export type TransactionPutOptions = CreateOptions;
 
-const TX_PUT = new CallDeclaration("tx.put", CREATE_OPTIONS, TXN_PART_ADVICE);
-const TX_RANGE = new CallDeclaration(
+const TX_PUT_CALL = new CallDeclaration("tx.put", CREATE_OPTIONS, TXN_PART_ADVICE);
+const TX_RANGE_CALL = new CallDeclaration(
   "tx.range",
   { limit: LIMIT },
   {
@@ -43,11 +43,9 @@ export interface Transaction {
    */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
-   * Reads a range of keys, in their order. A string means exactly this key. Keys that others create in it are
-   * a conflict, too.
+   * Reads a range of keys, in key order. A string means exactly this key. If another client creates a key in the range before the commit, that is a conflict too.
    *
-   * @param options.limit The most keys to return. Changes behind the last of them are no conflict. Default:
-   *   no limit.
+   * @param options.limit The maximum number of keys to return. Changes after the last returned key cause no conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
   /**
@@ -64,13 +62,10 @@ export interface Transaction {
  */
 export type SnapshotRead = (range: KeyRange, revision: number, limit: number) => Promise<RangeResult>;
 
-/**
- * A condition that the commit adds without a read. If it is a function, that is called each time the commit
- * is sent.
- */
+/** A condition that is added to the commit without a read. If it is given as a function, the function is called each time the commit is sent. */
 type Assumption = Condition | (() => Condition[]);
 
-interface Write {
+interface BufferedWrite {
   readonly operation: Operation;
   /** The key-value after the write. `undefined` if the key is deleted. */
   readonly after: KeyValue | undefined;
@@ -80,35 +75,29 @@ interface Write {
 
 /** The connection and the namespace that a bucket or a queue belongs to. */
 export interface KeyHome {
-  /** The client that has the connection. */
+  /** The root client, which owns the connection. */
   readonly root: object;
   readonly keys: KeySpace;
 }
 
-/**
- * The read set and the buffered writes of one attempt of a transaction. Its keys are absolute, so one
- * transaction can span several namespaces. Each of them sees it through {@link in}.
- */
+/** The read set and the buffered writes of one attempt of a transaction. All keys are absolute, so one transaction can span several namespaces. Each namespace gets its own view of the transaction from {@link in}. */
 export class TransactionScope implements Transaction {
-  /** The header of the first read. Its revision is that of all reads. */
+  /** The header of the first read. All reads of the transaction use this header's revision. */
   header: ResponseHeader | undefined;
-  /**
-   * True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the
-   * commit.
-   */
+  /** True if a buffered put sets a TTL, or keeps the key's existing TTL. {@link keepLeases} and {@link attachLeases} must then be called before the commit. */
   hasExpiries = false;
-  /** The client that has the connection. */
+  /** The root client, which owns the connection. */
   readonly root: object;
   /** The view of each namespace, by its prefix as a binary string. */
   #views: Map<string, Transaction> | undefined;
   readonly #read: SnapshotRead;
-  /** The first read, which finds the revision for the others. */
+  /** The first read, which determines the revision for all other reads. */
   #firstRead: Promise<RangeResult> | undefined;
   /** The result of each read key, by the key as a binary string. */
   readonly #readSet = new Map<string, KeyValue | undefined>();
   /** The ranges that were requested, and the part of each that the function has seen. */
-  readonly #ranges: { readonly requested: KeyRange; readonly seen: KeyRange }[] = [];
-  readonly #writes = new Map<string, Write>();
+  readonly #readRanges: { readonly requested: KeyRange; readonly seen: KeyRange }[] = [];
+  readonly #writes = new Map<string, BufferedWrite>();
   /** The conditions that the library expects to hold, and so adds to the commit without a read. */
   readonly #assumptions: Assumption[] = [];
   /** The number of reads and other asynchronous steps that have not finished. */
@@ -141,58 +130,57 @@ export class TransactionScope implements Transaction {
   }
 
   #get(key: Bytes): Promise<KeyValue | undefined> {
-    const id = binaryString(toBytes(key, "key"));
-    const bufferedWrite = this.#writes.get(id);
-    return bufferedWrite === undefined ? this.#readStored(id, key) : Promise.resolve(bufferedWrite.after);
+    const binaryKey = binaryString(toBytes(key, "key"));
+    const bufferedWrite = this.#writes.get(binaryKey);
+    return bufferedWrite === undefined ? this.#readStored(binaryKey, key) : Promise.resolve(bufferedWrite.after);
   }
 
-  async #readStored(id: string, key: Bytes): Promise<KeyValue | undefined> {
-    if (!this.#readSet.has(id)) {
+  async #readStored(binaryKey: string, key: Bytes): Promise<KeyValue | undefined> {
+    if (!this.#readSet.has(binaryKey)) {
       const { keyValues } = await this.#readAtOneRevision(exactly(key), 0);
-      this.#readSet.set(id, keyValues[0]);
+      this.#readSet.set(binaryKey, keyValues[0]);
     }
-    return this.#readSet.get(id);
+    return this.#readSet.get(binaryKey);
   }
 
   async #range(
     keys: Bytes | KeyRange,
     options: { readonly limit?: number | undefined },
   ): Promise<KeyValue[]> {
-    TX_RANGE.check(options);
-    const requested = toKeyRange(keys);
+    TX_RANGE_CALL.check(options);
+    const requestedRange = toKeyRange(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([id]) => rangeIncludes(requested, binaryStringToBytes(id)));
-    // The keys that the function has deleted don't count.
-    const deleted = writes.filter(([, { after }]) => after === undefined).length;
-    const { keyValues } = await this.#readAtOneRevision(requested, limit === 0 ? 0 : limit + deleted);
-    const merged = new Map(keyValues.map((keyValue) => [binaryString(keyValue.key), keyValue]));
-    for (const [id, { after }] of writes) {
-      if (after === undefined) merged.delete(id);
-      else merged.set(id, after);
+    const writes = [...this.#writes].filter(([binaryKey]) => rangeIncludes(requestedRange, binaryStringToBytes(binaryKey)));
+    // Keys that the function has deleted don't count towards the limit, so read that many more keys.
+    const deletedCount = writes.filter(([, { after }]) => after === undefined).length;
+    const { keyValues } = await this.#readAtOneRevision(requestedRange, limit === 0 ? 0 : limit + deletedCount);
+    const mergedKeyValues = new Map(keyValues.map((keyValue) => [binaryString(keyValue.key), keyValue]));
+    for (const [binaryKey, { after }] of writes) {
+      if (after === undefined) mergedKeyValues.delete(binaryKey);
+      else mergedKeyValues.set(binaryKey, after);
     }
-    const sorted = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));
-    const last = limit === 0 ? undefined : sorted[limit - 1];
-    const seen =
-      last === undefined ? requested : between(requested.start, concatBytes([last.key, Uint8Array.of(0)]));
-    this.#ranges.push({ requested, seen });
+    const sortedKeyValues = [...mergedKeyValues.values()].sort((a, b) => compareBytes(a.key, b.key));
+    const lastWithinLimit = limit === 0 ? undefined : sortedKeyValues[limit - 1];
+    const seenRange =
+      lastWithinLimit === undefined ? requestedRange : between(requestedRange.start, concatBytes([lastWithinLimit.key, Uint8Array.of(0)]));
+    this.#readRanges.push({ requested: requestedRange, seen: seenRange });
     for (const keyValue of keyValues) {
-      if (rangeIncludes(seen, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
+      if (rangeIncludes(seenRange, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
     }
-    return last === undefined ? sorted : sorted.slice(0, limit);
+    return lastWithinLimit === undefined ? sortedKeyValues : sortedKeyValues.slice(0, limit);
   }
 
   put(key: Bytes, value: Bytes, options: TransactionPutOptions = {}): void {
-    const checked = TX_PUT.check(options);
-    const { ttlSeconds, lease } = checked;
+    const checkedOptions = TX_PUT_CALL.check(options);
+    const { ttlSeconds, lease } = checkedOptions;
     if (ttlSeconds !== undefined) rejectLeaseWithTtl(lease);
     const keyCopy = toBytes(copyIfBytes(key), "key");
     const valueCopy = toBytes(copyIfBytes(value));
-    const id = binaryString(keyCopy);
-    // A key that wasn't read gets a plain put, because finding its lease would need a round trip and the
-    // permission to read.
-    const isLeaseKnown = this.#writes.has(id) || (this.#readSet.get(id)?.lease ?? 0n) !== 0n;
-    const keepTtl = checked.keepTtl ?? (isLeaseKnown && keepsTtl(checked));
-    const earlierWrite = keepTtl ? this.#writes.get(id) : undefined;
+    const binaryKey = binaryString(keyCopy);
+    // A key that wasn't read gets a plain put, which drops its TTL. Finding the key's lease would need a round trip and the permission to read.
+    const isLeaseKnown = this.#writes.has(binaryKey) || (this.#readSet.get(binaryKey)?.lease ?? 0n) !== 0n;
+    const keepTtl = checkedOptions.keepTtl ?? (isLeaseKnown && keepsTtl(checkedOptions));
+    const earlierWrite = keepTtl ? this.#writes.get(binaryKey) : undefined;
     const earlierLease = earlierWrite?.after?.lease ?? 0n;
     if (earlierLease !== 0n || earlierWrite?.expiry?.ttlSeconds !== undefined)
       return this.#write(keyCopy, {
@@ -214,33 +202,33 @@ export class TransactionScope implements Transaction {
 
   /** Reads the leases of the keys that must keep their TTL. The commit then depends on these keys too. */
   async keepLeases(): Promise<void> {
-    const keep = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
+    const keepLease = async ([binaryKey, { after, expiry }]: [string, BufferedWrite]): Promise<void> => {
       if (expiry?.keepTtl !== true) return;
-      const lease = (await this.#readStored(id, after!.key))?.lease ?? 0n;
+      const lease = (await this.#readStored(binaryKey, after!.key))?.lease ?? 0n;
       if (lease === 0n) return;
-      // Use `ignoreLease`: to name the lease, a user would need permission to write all its keys.
-      const step = operation.put(after!.key, after!.value, { ignoreLease: true });
-      this.#writes.set(id, {
+      // Use `ignoreLease`, because a put that names the lease needs permission to write all keys of that lease.
+      const putOperation = operation.put(after!.key, after!.value, { ignoreLease: true });
+      this.#writes.set(binaryKey, {
         ...createPut(after!.key, after!.value, { lease }),
-        operation: step,
+        operation: putOperation,
       });
     };
-    await Promise.all([...this.#writes].map(keep));
+    await Promise.all([...this.#writes].map(keepLease));
   }
 
   /** Gives the keys with a TTL their leases. */
   async attachLeases(leaseFor: (ttlSeconds: number) => Promise<bigint>): Promise<void> {
-    const attach = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
+    const attachLease = async ([binaryKey, { after, expiry }]: [string, BufferedWrite]): Promise<void> => {
       if (expiry?.ttlSeconds === undefined) return;
-      this.#writes.set(id, createPut(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
+      this.#writes.set(binaryKey, createPut(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
     };
-    await Promise.all([...this.#writes].map(attach));
+    await Promise.all([...this.#writes].map(attachLease));
   }
 
   delete(key: Bytes, options?: unknown): void {
     checkTxDeleteOptions(options);
-    const deleted = toBytes(copyIfBytes(key), "key");
-    this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
+    const keyCopy = toBytes(copyIfBytes(key), "key");
+    this.#write(keyCopy, { operation: operation.delete(keyCopy), after: undefined });
   }
 
   /**
@@ -283,8 +271,8 @@ export class TransactionScope implements Transaction {
 
   /** Returns the key as the function has last written or read it, without a read. */
   peek(key: Bytes): KeyValue | undefined {
-    const id = binaryString(toBytes(key, "key"));
-    return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#readSet.get(id);
+    const binaryKey = binaryString(toBytes(key, "key"));
+    return this.#writes.has(binaryKey) ? this.#writes.get(binaryKey)!.after : this.#readSet.get(binaryKey);
   }
 
   hasWritten(key: Bytes): boolean {
@@ -304,57 +292,54 @@ export class TransactionScope implements Transaction {
     return [...this.#writes.keys()];
   }
 
-  /**
-   * Returns a key that the function has read and puts, before and after; `undefined` if it is missing at
-   * either time.
-   */
+  /** Returns the state of a key before and after the transaction, for a key that the function has read and then put. Returns `undefined` if the key is missing before or after. */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
-    const id = binaryString(key);
-    const before = this.#readSet.get(id);
-    const after = this.#writes.get(id)?.after;
+    const binaryKey = binaryString(key);
+    const before = this.#readSet.get(binaryKey);
+    const after = this.#writes.get(binaryKey)?.after;
     return before && after && { before, after };
   }
 
   /** The keys that were read, as text. */
   get keysRead(): string[] {
-    return [...this.#readSet.keys()].map((id) => decodeUtf8(binaryStringToBytes(id)));
+    return [...this.#readSet.keys()].map((binaryKey) => decodeUtf8(binaryStringToBytes(binaryKey)));
   }
 
   /** The keys and ranges that were read, and those among them that the function changes. */
   get reads(): { readonly read: KeyRange[]; readonly changed: KeyRange[] } {
-    const ranges = this.#ranges.map(({ requested }) => requested);
+    const ranges = this.#readRanges.map(({ requested }) => requested);
     const keys = [...this.#readSet.keys()];
-    const written = [...this.#writes.keys()].map(binaryStringToBytes);
-    const singleKeyRange = (id: string): KeyRange => ({ start: binaryStringToBytes(id) });
+    const writtenKeys = [...this.#writes.keys()].map(binaryStringToBytes);
+    const singleKeyRange = (binaryKey: string): KeyRange => ({ start: binaryStringToBytes(binaryKey) });
     return {
       read: [...ranges, ...keys.map(singleKeyRange)],
       changed: [
-        ...ranges.filter((range) => written.some((key) => rangeIncludes(range, key))),
-        ...keys.filter((id) => this.#writes.has(id)).map(singleKeyRange),
+        ...ranges.filter((range) => writtenKeys.some((key) => rangeIncludes(range, key))),
+        ...keys.filter((binaryKey) => this.#writes.has(binaryKey)).map(singleKeyRange),
       ],
     };
   }
 
-  /** The writes, on the condition that nothing changed that was read. */
+  /** The transaction to commit: the buffered writes, on the condition that nothing that was read has changed. */
   get plan(): TransactionPlan {
-    const keys = [...this.#readSet].map(([id, keyValue]) =>
-      compare.modRevision(binaryStringToBytes(id), "=", keyValue?.modRevision ?? 0),
+    const keyConditions = [...this.#readSet].map(([binaryKey, keyValue]) =>
+      compare.modRevision(binaryStringToBytes(binaryKey), "=", keyValue?.modRevision ?? 0),
     );
-    const next = (this.header?.revision ?? 0) + 1;
-    // A range is unchanged if the keys that it had are the same, and if it has none that is newer.
-    const ranges = this.#ranges.map(({ seen }) => compare.modRevision(seen, "<", next));
-    return this.writesIf([...keys, ...ranges]);
+    const nextRevision = (this.header?.revision ?? 0) + 1;
+    // A range is unchanged if the keys that were read from it are unchanged, and if it has no key with a newer revision.
+    const rangeConditions = this.#readRanges.map(({ seen }) => compare.modRevision(seen, "<", nextRevision));
+    return this.writesIf([...keyConditions, ...rangeConditions]);
   }
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
     const then = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
-    const assumed = this.#assumptions.flatMap((assumption) =>
+    const assumedConditions = this.#assumptions.flatMap((assumption) =>
       typeof assumption === "function" ? assumption() : assumption,
     );
-    return { conditions: [...assumed, ...conditions].map(withAbsoluteKey), then, otherwise: [] };
+    return { conditions: [...assumedConditions, ...conditions].map(withAbsoluteKey), then, otherwise: [] };
   }
 
-  #write(key: Uint8Array, write: Write): void {
+  #write(key: Uint8Array, write: BufferedWrite): void {
     this.#assertActive();
     this.#writes.set(binaryString(key), write);
   }
@@ -381,9 +366,7 @@ export class TransactionScope implements Transaction {
   }
 }
 
-/**
- * A transaction as a namespace sees it: it adds the prefix to keys, and strips it from those that it returns.
- */
+/** A transaction as a namespace sees it. The view adds the namespace's prefix to keys, and strips the prefix from the keys that it returns. */
 class NamespaceView implements Transaction {
   constructor(
     readonly scope: TransactionScope,
@@ -416,10 +399,7 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
-  /**
-   * Removes the prefix from a key-value's key. It copies the getters without calling them, because a
-   * speculative read detects any access to its revision.
-   */
+  /** Removes the prefix from a key-value's key. The getters are copied without being called, because a speculative read detects any access to its revision. */
   #stripPrefix(keyValue: KeyValue): KeyValue {
     const fields = Object.getOwnPropertyDescriptors(keyValue);
     const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
@@ -439,7 +419,7 @@ function createPut(
   key: Uint8Array,
   value: Uint8Array,
   options: { readonly lease?: bigint | undefined },
-): Write {
+): BufferedWrite {
   const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
 }
@@ -454,17 +434,15 @@ function absoluteKey(tx: Transaction, key: Bytes): Bytes {
 }
 
 /**
- * Returns a view of a transaction in the namespace of a bucket or a queue, whichever namespace has started
- * it.
+ * Returns a view of a transaction in the namespace of a bucket or a queue. The transaction may have been started in any namespace.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of
- *   another cluster or user.
+ * @throws {QuorateError} INVALID_ARGUMENT: the transaction belongs to another connection, and so perhaps to another cluster or user.
  */
-export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction, what: string): Transaction {
+export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction, ownerDescription: string): Transaction {
   const scope = scopeOf(tx);
   if (scope?.root === root) return scope.in(keys);
   throw invalidArgument(
-    `Cannot use ${what} in ${scope === undefined ? describeValue(tx) : "a transaction of another connection"}. Give it the transaction of the client that has made it, or of a namespace of that client`,
+    `Cannot use ${ownerDescription} in ${scope === undefined ? describeValue(tx) : "a transaction of another connection"}. Give it the transaction of the client that has made it, or of a namespace of that client`,
   );
 }
 
@@ -475,29 +453,23 @@ export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T
   return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
-/**
- * Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a
- * read.
- */
+/** Adds a condition that is likely to hold to the commit of a `transact` transaction. This saves the round trip of a read. */
 export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
   tx.scope.assume(() =>
-    (typeof condition === "function" ? condition() : [condition]).map((each) =>
-      absoluteGuard(each, tx.keys)!,
+    (typeof condition === "function" ? condition() : [condition]).map((assumedCondition) =>
+      absoluteGuard(assumedCondition, tx.keys)!,
     ),
   );
 }
 
-/**
- * The most writes of a caller's transaction. The cluster allows 128 operations by default, and one of them
- * writes the commit marker.
- */
+/** The maximum number of writes in a caller's transaction. The cluster allows 128 operations by default, and one of them writes the commit marker. */
 export const WRITES_MAX = 127;
 
-/** Returns whether a transaction may write so many more keys. */
-export function canWriteMore(tx: Transaction, writes: number): boolean {
-  return (scopeOf(tx)?.writeCount ?? 0) + writes <= WRITES_MAX;
+/** Returns whether a transaction can write this many more keys without exceeding the limit. */
+export function canWriteMore(tx: Transaction, writeCount: number): boolean {
+  return (scopeOf(tx)?.writeCount ?? 0) + writeCount <= WRITES_MAX;
 }
 
 export function hasWritten(tx: Transaction, key: Bytes): boolean {

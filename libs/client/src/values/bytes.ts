@@ -9,26 +9,23 @@ export type Bytes = string | Uint8Array;
  * Returns the bytes of a key or value. At run time it also takes an ArrayBuffer, a DataView, and arrays of
  * single bytes.
  *
- * @param what Names the argument in errors.
+ * @param argumentName Names the argument in errors.
  * @throws {QuorateError} INVALID_ARGUMENT: `value` is something else, which would be stored as an empty
  *   value.
  */
-export function toBytes(value: Bytes, what = "value"): Uint8Array {
+export function toBytes(value: Bytes, argumentName = "value"): Uint8Array {
   if (typeof value === "string") {
     if (value.isWellFormed()) return utf8(value);
     throw invalidArgument(
-      `Cannot use this text as ${what}: it contains half of a character (a lone surrogate), which UTF-8 can't hold`,
+      `Cannot use this text as ${argumentName}: it contains half of a character (a lone surrogate), which UTF-8 can't hold`,
     );
   }
   const bytes = asUint8Array(value);
   if (bytes !== undefined) return bytes;
-  throw invalidArgument(`Cannot use ${describeValue(value)} as ${what}: ${adviceFor(value, what)}`);
+  throw invalidArgument(`Cannot use ${describeValue(value)} as ${argumentName}: ${adviceFor(value, argumentName)}`);
 }
 
-/**
- * Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes
- * stays as it is.
- */
+/** Copies a key or value that a call uses later, because the caller may reuse its buffer. A value that isn't bytes is returned unchanged. */
 export function copyIfBytes(value: Bytes): Bytes {
   const bytes = asUint8Array(value);
   return bytes === undefined ? value : copyBytes(bytes);
@@ -42,7 +39,7 @@ function asUint8Array(value: unknown): Uint8Array | undefined {
   return undefined;
 }
 
-/** Names a wrong argument without its content, which may be large or secret. */
+/** Describes an invalid argument for an error message. The description omits the content, which may be large or secret. */
 export function describeValue(value: unknown): string {
   if (value === null || ["undefined", "number", "boolean"].includes(typeof value)) return String(value);
   if (typeof value !== "object") return `a ${typeof value}`;
@@ -51,13 +48,13 @@ export function describeValue(value: unknown): string {
   return name === undefined || name === "Object" ? "an object" : `an object of the class ${name}`;
 }
 
-function adviceFor(value: unknown, what: string): string {
-  const needed = "give a string or a Uint8Array";
+function adviceFor(value: unknown, argumentName: string): string {
+  const basicAdvice = "give a string or a Uint8Array";
   if (types.isPromise(value)) return "await it first";
-  if (ArrayBuffer.isView(value)) return `${needed}, because the order of its bytes depends on the machine`;
-  if (what === "key" && typeof value === "object" && value !== null && "start" in value)
+  if (ArrayBuffer.isView(value)) return `${basicAdvice}, because the order of its bytes depends on the machine`;
+  if (argumentName === "key" && typeof value === "object" && value !== null && "start" in value)
     return "this call takes one key. A range goes to range, list or deleteRange";
-  if (what !== "value") return needed;
-  if (value == null) return `${needed}. To remove a key, delete it; an empty value is ""`;
-  return `${needed}. JSON.stringify makes a string of it, and keyValue.json() reads it again`;
+  if (argumentName !== "value") return basicAdvice;
+  if (value == null) return `${basicAdvice}. To remove a key, delete it; an empty value is ""`;
+  return `${basicAdvice}. JSON.stringify makes a string of it, and keyValue.json() reads it again`;
 }

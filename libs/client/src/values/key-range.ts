@@ -13,7 +13,7 @@ export interface KeyRange {
   readonly end?: Uint8Array | undefined;
 }
 
-const UNBOUNDED = new Uint8Array([0]);
+const UNBOUNDED_KEY = new Uint8Array([0]);
 
 /**
  * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in
@@ -36,24 +36,20 @@ export function toKeyRange(range: Bytes | KeyRange): KeyRange {
 
 /** Returns the error for a string that is probably meant as a prefix. */
 export function looksLikePrefixError(key: string): QuorateError {
-  const text = JSON.stringify(key);
-  const start = JSON.stringify(key.replace(/[*>]$/, ""));
+  const quotedKey = JSON.stringify(key);
+  const quotedPrefix = JSON.stringify(key.replace(/[*>]$/, ""));
   return invalidArgument(
-    `The string ${text} would mean one key. Write prefix(${start}) for all keys that begin with it, or exactly(${text}) for this one`,
+    `The string ${quotedKey} would mean one key. Write prefix(${quotedPrefix}) for all keys that begin with it, or exactly(${quotedKey}) for this one`,
   );
 }
 
-/**
- * The start of a range that was built from an empty prefix or start. Only its object identity distinguishes
- * it from the start of `everyKey()`.
- */
+/** The start of a range that was built from an empty prefix or an empty start. Only object identity distinguishes this value from the start of `everyKey()`. */
 const EMPTY_START = Uint8Array.of(0);
 
 /**
  * Like {@link toKeyRange}, for a call that must not affect more keys than intended.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an
- *   unset variable is.
+ * @throws {QuorateError} INVALID_ARGUMENT: the range is unbounded only because a string is empty, which may come from an unset variable.
  */
 export function toExplicitRange(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
   const { start, end } = toKeyRange(range);
@@ -73,20 +69,13 @@ export function exactly(key: Bytes): KeyRange {
   return { start: toBytes(copyIfBytes(key), "key") };
 }
 
-/**
- * Returns the range of all keys that start with `text`. An empty prefix means every key, but a delete or a
- * grant refuses it.
- */
+/** Returns the range of all keys that start with `text`. An empty prefix means every key, but deletes and permission grants reject an empty prefix. */
 export function prefix(text: Bytes): KeyRange {
   const start = toBytes(copyIfBytes(text), "prefix");
-  return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED };
+  return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED_KEY };
 }
 
-/**
- * Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end`
- * comes after `start`. As in etcd, an empty `end` or a zero byte means no end, but a delete or a grant
- * refuses the empty one.
- */
+/** Returns the range of keys from `start` (included) to `end` (excluded), in byte order. The range is empty unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no upper bound, but deletes and permission grants reject an empty `end`. */
 export function between(start: Bytes, end: Bytes): KeyRange {
   return { start: copyBound(start, "start"), end: copyBound(end, "end") };
 }
@@ -94,17 +83,14 @@ export function between(start: Bytes, end: Bytes): KeyRange {
 /** Returns the range of `start` and every key after it. */
 export function startingAt(start: Bytes): KeyRange {
   const key = copyBound(start);
-  return { start: key.length === 0 ? EMPTY_START : key, end: UNBOUNDED };
+  return { start: key.length === 0 ? EMPTY_START : key, end: UNBOUNDED_KEY };
 }
 
 export function everyKey(): KeyRange {
-  return { start: UNBOUNDED, end: UNBOUNDED };
+  return { start: UNBOUNDED_KEY, end: UNBOUNDED_KEY };
 }
 
-/**
- * Whether the `end` of a range stands for no upper bound. To etcd, an empty one means the same as a zero
- * byte.
- */
+/** Returns whether the `end` of a range means that there is no upper bound. As in etcd, both an empty end and a single zero byte mean that. */
 export function isUnbounded(end: Uint8Array): boolean {
   return end.length === 0 || (end.length === 1 && end[0] === 0);
 }

@@ -11,8 +11,7 @@ export interface KeyValueFields {
   readonly lease: bigint;
 }
 
-// These getters are own properties of each object, because `{ ...keyValue }` skips the getters of a class.
-// They decode only when they are read.
+// These getters are defined as own properties of each object, because `{ ...keyValue }` skips the getters of a class. The bytes are decoded only when a getter is read.
 export const KEY_TEXT_GETTER: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
@@ -28,16 +27,13 @@ export const TEXT_GETTER: PropertyDescriptor = {
   },
 };
 
-/** One version of a key. Its bytes are copies. */
+/** One version of a key. The key and the value are copies, not views into a network buffer. */
 export class KeyValue implements KeyValueFields {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /** The revision of the put that created the key. */
   readonly createRevision: number;
-  /**
-   * The revision of the put that wrote this version. Compare it in a transaction to change the key only if it
-   * is unchanged.
-   */
+  /** The revision of the put that wrote this version. Compare this revision in a transaction to write the key only if it is unchanged. */
   readonly modRevision: number;
   /** The number of puts since the key was created. */
   readonly version: number;
@@ -59,19 +55,23 @@ export class KeyValue implements KeyValueFields {
     Object.defineProperty(this, "text", TEXT_GETTER);
   }
 
-  /** @throws {SyntaxError} The value is not JSON. The message names the key. */
+  /**
+   * Parses the value as JSON.
+   *
+   * @throws {SyntaxError} The value is not JSON. The message names the key.
+   */
   json(): unknown {
     try {
       return JSON.parse(this.text);
     } catch (cause) {
-      const why =
+      const reason =
         this.value.length === 0 ? "it is empty, as after a delete or with keysOnly" : messageOf(cause);
-      const what = `The value of ${JSON.stringify(this.keyText)} at revision ${this.modRevision}`;
-      throw withJson(new SyntaxError(`${what} is not JSON: ${why}`, { cause }));
+      const valueDescription = `The value of ${JSON.stringify(this.keyText)} at revision ${this.modRevision}`;
+      throw withJson(new SyntaxError(`${valueDescription} is not JSON: ${reason}`, { cause }));
     }
   }
 
-  /** For `JSON.stringify`. The key and the value are strings if they are UTF-8, and else `{ base64 }`. */
+  /** Returns the form that `JSON.stringify` writes. The key and the value are strings if they are UTF-8, and otherwise `{ base64 }`. */
   toJSON(): unknown {
     const { key, value, createRevision, modRevision, version, lease } = this;
     return toJsonValue({ key, value, createRevision, modRevision, version, lease });

@@ -12,10 +12,7 @@ import {
 import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
-/**
- * The header of a response. `memberId` is the member that the gateway represents, or else the leader: another
- * member may have answered. In the results of a transaction's operations, all fields but the revision are 0.
- */
+/** The header of a response. `memberId` is the member whose id the gateway reports, or else the leader. The request may have been served by another member. In the results of a transaction's operations, all fields but the revision are 0. */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -33,10 +30,10 @@ export interface PutResult {
 
 export interface RangeResult {
   readonly header: ResponseHeader;
-  /** The store's revision at the time of the read. Watch from the next one to miss nothing. */
+  /** The store's revision at the time of the read. To miss no change, watch from the following revision. */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
-  /** The number of keys in the range, also those above the limit. */
+  /** The number of keys in the range, including keys beyond the limit. */
   readonly count: number;
   /** True if there are more keys than the limit. */
   readonly more: boolean;
@@ -81,28 +78,21 @@ export interface MemberStatus {
   /** The space quota. 0 means no limit. */
   readonly quotaBytes?: number;
   readonly version: string;
-  /** The version and commit of the member, such as "0.4.0+1a2b3c4d". `undefined`: the server is etcd. */
+  /** The version and commit of the member, such as "0.4.0+1a2b3c4d". `undefined` if the server is etcd. */
   readonly build?: string;
   /** The version of etcd's API, followed by "+quorate." and the cluster's version. */
   readonly storageVersion: string;
   readonly isLearner: boolean;
   readonly errors: readonly string[];
-  /** The ids, in hex, of the members that this one reaches without a broker. `undefined`: none. */
+  /** The ids, in hex, of the members that this member reaches directly, without a broker. `undefined` if there are none. */
   readonly directPeers?: readonly string[];
-  /**
-   * What this voter knows about the object of the witness, such as "open" or "claimed". `undefined`: there is
-   * no witness.
-   */
+  /** What this voter knows about the tie-breaking object in the witness store, such as "open" or "claimed". `undefined` if the cluster has no witness. */
   readonly witness?: string;
 }
 
 /** An active alarm. */
 export interface Alarm {
-  /**
-   * NOSPACE: the quota is used up, so writes that need space are refused. CORRUPT: the data of a member is
-   * corrupt. All changes are refused if no majority of sound members is left, or if the corrupt member is
-   * unknown.
-   */
+  /** NOSPACE: the quota is used up, so writes that need space are rejected. CORRUPT: the data of a member is corrupt. If the corrupt member is unknown, or the intact members are no majority, all changes are rejected. */
   readonly type: "NOSPACE" | "CORRUPT";
   /** The member with the problem, or 0 if it is unknown. */
   readonly memberId: bigint;
@@ -221,7 +211,7 @@ export function leaseTtl(
   return withJson({ id: signedId(response.ID ?? 0), ttlSeconds: toNumber(response.TTL) });
 }
 
-/** Returns `undefined` if the lease doesn't exist. */
+/** Converts a response to a `LeaseTimeToLive`. Returns `undefined` if the lease doesn't exist. */
 export function leaseTimeToLive(
   response: etcdserverpb.LeaseTimeToLiveResponse.$Properties,
 ): LeaseTimeToLive | undefined {
@@ -270,7 +260,7 @@ function headerFields(response: MessageWithHeader): {
   return { revision: header.revision, header };
 }
 
-/** Reads only the header of a response. All messages have it in the same place. */
+/** Decodes only the header of a response. Every response message has the header in the same protobuf field. */
 export function decodeHeader(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }

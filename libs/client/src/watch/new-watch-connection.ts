@@ -21,11 +21,11 @@ export interface WatchPorts {
   readonly pace?: WatchThrottles | undefined;
   /** Called when no fan-out has opened the stream, which may be a reason to move to another broker. */
   readonly unserved?: (() => void) | undefined;
-  /** What the client knows of the store, to detect a restore. Without it, a restore isn't noticed. */
+  /** What the client knows about the store's identity and revision. It is used to detect a restore from a backup. If it is omitted, a restore isn't noticed. */
   readonly store?: KnownStore | undefined;
   readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
-  /** The keys that the watcher sees. */
+  /** The namespace in which the watcher sees keys. */
   readonly keys: KeySpace;
   /** The prefix of the subjects on which events arrive. */
   readonly inboxPrefix: string;
@@ -37,9 +37,13 @@ export interface WatchPorts {
   readonly login?: RequestLogin | undefined;
   /** Returns 64 random bits at each call. */
   readonly randomId: () => bigint;
-  /** @throws {QuorateError} CANCELLED: the client was closed. */
+  /**
+   * Checks that the client is still open.
+   *
+   * @throws {QuorateError} CANCELLED: the client was closed.
+   */
   readonly mustBeOpen: () => void;
-  /** Returns the error of a connection that has closed for good, if it has. */
+  /** Returns the error with which the connection has closed for good, or `undefined` if there is none. */
   readonly failure?: (() => Error | undefined) | undefined;
 }
 
@@ -56,16 +60,13 @@ const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const HEARTBEAT_TIMEOUT_MS = 1000;
 
-/** Opens a watch stream: at the client address, or on the subjects that applications may use. */
+/** Opens a watch stream: either directly at a member's client address, or through the broker on the public subjects. */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {
   const span = ports.spans?.startCall("etcdserverpb.Watch/Create");
   return span === undefined ? connect(ports, listener) : connectInSpan(span, ports, listener);
 }
 
-/**
- * Opens a stream inside a span, which ends with the first response. Watchers that replace the first ones
- * later are not in its trace.
- */
+/** Opens a watch stream inside a tracing span, which ends with the first response. Watchers that are created after that response are not part of the trace. */
 function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
   let headers: Headers | undefined = { traceparent: span.traceparent };
   const stream = connect(ports, {
@@ -85,9 +86,9 @@ function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListe
     get hasUnsentCommands() {
       return stream.hasUnsentCommands;
     },
-    create: (spec, next) => {
+    create: (spec, startRevision) => {
       ports.spans!.nameKey(span, spec.range.key);
-      return stream.create(spec, next, headers);
+      return stream.create(spec, startRevision, headers);
     },
     progress: stream.progress.bind(stream),
     consumed: stream.consumed.bind(stream),
@@ -101,30 +102,29 @@ function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListe
 function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
   const { transport, subjects, inboxPrefix, randomId, store } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
-  const name = randomId().toString(36);
+  const inboxToken = randomId().toString(36);
   const outage = new OutageWarning("A watch", ports.clock);
   let isClosed = false;
   const close = (): void => {
     isClosed = true;
     connection.close();
   };
-  const restored = (revision: number): void => {
+  const onRestored = (revision: number): void => {
     if (isClosed) return;
     close();
     listener.restored(revision);
   };
-  const check = store && new RestoreCheck(store, ports.clock, restored);
+  const restoreCheck = store && new RestoreCheck(store, ports.clock, onRestored);
   const connection: WatchConnection = new WatchConnection(
     {
       named: ports.named,
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // After a move to another broker, a new subject makes the stream reopen at once. Its old fan-out is
-        // probably unreachable from there.
-        const moves =
+        // After a move to another broker, a new subject makes the stream reopen at once. The stream's old fan-out is probably unreachable from the new broker.
+        const moveSuffix =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
-        return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}${moves}`;
+        return `${transport.inboxPrefix?.() ?? inboxPrefix}.${inboxToken}${moveSuffix}`;
       },
       windowBytes: WINDOW_BYTES,
       heartbeatMs: HEARTBEAT_MS,
@@ -138,12 +138,12 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       consumer: (items, delivery, _origin, traces) => listener.receive(items, delivery, traces),
       refused: listener.failed,
       interrupted: listener.interrupted,
-      lost: () => check?.interrupted(),
-      accepts: (origin, revision) => check?.accepts(origin, revision) ?? true,
+      lost: () => restoreCheck?.interrupted(),
+      accepts: (origin, revision) => restoreCheck?.accepts(origin, revision) ?? true,
       outage: {
         succeeded: () => outage.succeeded(),
-        failed: (why) => {
-          outage.failed(why);
+        failed: (reason) => {
+          outage.failed(reason);
           ports.unserved?.();
         },
       },
@@ -153,9 +153,9 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
     get hasUnsentCommands() {
       return connection.hasUnsentCommands;
     },
-    create: (spec, next, headers) => {
-      check?.watchesFrom(next);
-      return connection.create(spec, next, headers);
+    create: (spec, startRevision, headers) => {
+      restoreCheck?.watchesFrom(startRevision);
+      return connection.create(spec, startRevision, headers);
     },
     progress: (watchers) => connection.progress(watchers),
     consumed: (delivery) => connection.consumed(delivery),
