@@ -17,25 +17,22 @@ export interface ProcessExchangeOptions {
   readonly isOwn: (subject: string) => boolean;
 }
 
-/** A receiver in this process. Its `receive` is `undefined` once it was unsubscribed or replaced. */
+/** A message receiver in this process. `receive` becomes `undefined` once the receiver is unsubscribed or replaced. */
 interface Registration {
   receive: LinkReceiver | undefined;
 }
 
 /**
- * Connects services in the same process. Messages to subjects that only this process subscribes to, and their
- * responses, don't go through the broker. This saves both hops and the copies, and for a parcel also the
- * encoding.
+ * Connects services that run in the same process. Messages to subjects that only this process subscribes to bypass the broker, and so do their responses. This saves both network hops and the copies. A parcel (a message passed as an object) is not even encoded.
  *
- * A service that has lost the broker can't send here either. So it is either connected to all others or to
- * none.
+ * A service that has lost its broker connection can't send through the exchange either. So a service is connected either to all other services or to none.
  */
 export class ProcessExchange implements DirectLinkProvider {
   readonly #localSubjects = new Map<string, Registration>();
   /** The receivers of inboxes. The key is the subject without its last two tokens. */
   readonly #inboxes = new Map<string, Registration>();
-  /** Messages that the scheduler's next turn delivers, in this order. */
-  #pending: { readonly registration: Registration; readonly message: LinkMessage }[] = [];
+  /** The messages to deliver in the scheduler's next turn, in order. */
+  #pendingDeliveries: { readonly registration: Registration; readonly message: LinkMessage }[] = [];
 
   constructor(
     private readonly options: ProcessExchangeOptions,
@@ -46,7 +43,11 @@ export class ProcessExchange implements DirectLinkProvider {
     return new ColocatedLink(link, this);
   }
 
-  /** @returns `undefined` if this subject must use the broker. */
+  /**
+   * Registers the receiver of a subject that only this process subscribes to.
+   *
+   * @returns `undefined` if the subject may have subscribers elsewhere, and so must use the broker.
+   */
   registerOwn(subject: string, receive: LinkReceiver): Subscription | undefined {
     return this.options.isOwn(subject) ? register(this.#localSubjects, subject, receive) : undefined;
   }
@@ -57,9 +58,9 @@ export class ProcessExchange implements DirectLinkProvider {
 
   /** Returns the receiver of the subject, if it is in this process. */
   find(subject: string): Registration | undefined {
-    const local = this.#localSubjects.get(subject);
-    if (local !== undefined) return local;
-    // A process has few inboxes. Comparing them costs less than cutting one from the subject.
+    const localReceiver = this.#localSubjects.get(subject);
+    if (localReceiver !== undefined) return localReceiver;
+    // A process has few inboxes. So comparing the subject with each inbox is cheaper than slicing the inbox prefix out of the subject for a map lookup.
     for (const inbox of this.#inboxes.keys())
       if (subject.startsWith(inbox) && inboxOf(subject).length === inbox.length)
         return this.#inboxes.get(inbox);
@@ -68,14 +69,14 @@ export class ProcessExchange implements DirectLinkProvider {
 
   /** Queues a message for delivery. The payload is not copied. */
   deliver(registration: Registration, message: LinkMessage): void {
-    if (this.#pending.length === 0) this.dependencies.scheduler.post(this.#deliverPending);
-    this.#pending.push({ registration, message });
+    if (this.#pendingDeliveries.length === 0) this.dependencies.scheduler.post(this.#deliverPending);
+    this.#pendingDeliveries.push({ registration, message });
   }
 
   readonly #deliverPending = (): void => {
-    const waiting = this.#pending;
-    this.#pending = [];
-    for (const { registration, message } of waiting)
+    const deliveries = this.#pendingDeliveries;
+    this.#pendingDeliveries = [];
+    for (const { registration, message } of deliveries)
       (registration.receive ?? this.find(message.subject)?.receive)?.(message);
   };
 }
@@ -98,7 +99,7 @@ function register(
 }
 
 class ColocatedLink extends LinkLayer implements BrokerLink {
-  readonly #registered = new Set<Subscription>();
+  readonly #localSubscriptions = new Set<Subscription>();
 
   constructor(
     link: BrokerLink,
@@ -116,12 +117,12 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     payload: Uint8Array,
     reply: string | undefined,
     headers: Headers | undefined,
-    lasting = false,
+    isPayloadImmutable = false,
   ): boolean {
     if (!this.link.connected) return false;
     const receiver = this.exchange.find(subject);
     if (receiver === undefined) return this.link.send(subject, payload, reply, headers);
-    const stablePayload = lasting ? payload : copyBytes(payload);
+    const stablePayload = isPayloadImmutable ? payload : copyBytes(payload);
     this.exchange.deliver(receiver, {
       subject,
       payload: stablePayload,
@@ -155,25 +156,25 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
 
   override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     const subscription = this.link.subscribe(subject, queue, receive);
-    const registered = this.#register(subject, queue, receive);
-    if (registered === undefined) return subscription;
-    this.#registered.add(registered);
+    const localSubscription = this.#registerLocally(subject, queue, receive);
+    if (localSubscription === undefined) return subscription;
+    this.#localSubscriptions.add(localSubscription);
     return {
       unsubscribe: () => {
-        registered.unsubscribe();
-        this.#registered.delete(registered);
+        localSubscription.unsubscribe();
+        this.#localSubscriptions.delete(localSubscription);
         subscription.unsubscribe();
       },
     };
   }
 
   override close(): Promise<void> {
-    for (const registered of this.#registered) registered.unsubscribe();
-    this.#registered.clear();
+    for (const localSubscription of this.#localSubscriptions) localSubscription.unsubscribe();
+    this.#localSubscriptions.clear();
     return this.link.close();
   }
 
-  #register(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription | undefined {
+  #registerLocally(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription | undefined {
     if (subject === `${this.inbox}.*.*`) return this.exchange.registerInbox(this.inbox, receive);
     return queue === undefined ? this.exchange.registerOwn(subject, receive) : undefined;
   }

@@ -1,9 +1,8 @@
-// Applications may have a `Transport` of their own, which knows only bytes. So parcels have optional methods,
-// and these functions choose.
+// A parcel is a message that is passed as an object within a process. An application may implement its own `Transport` that supports only bytes, so the parcel methods of `Transport` are optional. The functions below use a parcel method if they can, and otherwise send the encoded bytes.
 import { encodedPayload, isParcel, type Payload } from "@quorate/base";
 import type { PublishOptions, RequestOptions, RequestResult, Transport } from "./transport";
 
-/** Like {@link Transport.publish}. A parcel is encoded only if it leaves this process. */
+/** Like {@link Transport.publish}, but also accepts a parcel (a message object), which is encoded only if it leaves this process. */
 export function publishPayload(
   transport: Transport,
   subject: string,
@@ -14,7 +13,7 @@ export function publishPayload(
   return transport.publish(subject, encodedPayload(payload), options);
 }
 
-/** Like {@link Transport.request}. A parcel is encoded only if it leaves this process. */
+/** Like {@link Transport.request}, but also accepts a parcel (a message object), which is encoded only if it leaves this process. */
 export function requestPayload(
   transport: Transport,
   subject: string,

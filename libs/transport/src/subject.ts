@@ -10,7 +10,7 @@ export function hasWildcard(pattern: string): boolean {
 /** The maximum size of a protocol line without its subjects. The broker limits a line to 4096 bytes. */
 const LINE_OVERHEAD_BYTES = 96;
 const SUBJECTS_BYTES_MAX = 4096 - LINE_OVERHEAD_BYTES;
-const MALFORMED = /[\s\0]|^\.|\.\.|\.$/;
+const MALFORMED_SUBJECT_PATTERN = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
  * True if a message can be sent to `subject`. The subject becomes a word in a line of the broker's protocol.
@@ -20,9 +20,9 @@ const MALFORMED = /[\s\0]|^\.|\.\.|\.$/;
  * @param reply The reply subject, which is in the same line.
  */
 export function isSendable(subject: string, reply = ""): boolean {
-  if (subject === "" || MALFORMED.test(subject) || MALFORMED.test(reply)) return false;
-  const characters = subject.length + reply.length;
-  if (characters * 3 <= SUBJECTS_BYTES_MAX) return true; // a character has at most 3 bytes in UTF-8
+  if (subject === "" || MALFORMED_SUBJECT_PATTERN.test(subject) || MALFORMED_SUBJECT_PATTERN.test(reply)) return false;
+  const characterCount = subject.length + reply.length;
+  if (characterCount * 3 <= SUBJECTS_BYTES_MAX) return true; // a character has at most 3 bytes in UTF-8
   return Buffer.byteLength(subject) + Buffer.byteLength(reply) <= SUBJECTS_BYTES_MAX;
 }
 
@@ -36,9 +36,9 @@ export function subjectMatches(pattern: string, subject: string): boolean {
   while (patternIndex < pattern.length) {
     if (subjectIndex >= subject.length) return false;
     const wildcard =
-      tokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
+      findTokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
     if (wildcard === GREATER_THAN) return true;
-    const subjectEnd = tokenEnd(subject, subjectIndex);
+    const subjectEnd = findTokenEnd(subject, subjectIndex);
     if (wildcard === STAR) {
       patternIndex += 1;
       subjectIndex = subjectEnd;
@@ -49,25 +49,22 @@ export function subjectMatches(pattern: string, subject: string): boolean {
         subjectIndex += 1;
       }
     }
-    // Both are at the end of a token. They can only match if both or neither have another one.
-    const patternGoesOn = patternIndex < pattern.length;
-    if (patternGoesOn && pattern.charCodeAt(patternIndex) !== DOT) return false;
-    if (patternGoesOn !== subjectIndex < subject.length) return false;
+    // The pattern and the subject are both at the end of a token. They can match only if both have another token, or neither has.
+    const patternHasMoreTokens = patternIndex < pattern.length;
+    if (patternHasMoreTokens && pattern.charCodeAt(patternIndex) !== DOT) return false;
+    if (patternHasMoreTokens !== subjectIndex < subject.length) return false;
     patternIndex += 1;
     subjectIndex += 1;
   }
   return true;
 }
 
-function tokenEnd(text: string, from: number): number {
-  const dot = text.indexOf(".", from);
-  return dot === -1 ? text.length : dot;
+function findTokenEnd(text: string, from: number): number {
+  const dotIndex = text.indexOf(".", from);
+  return dotIndex === -1 ? text.length : dotIndex;
 }
 
-/**
- * Returns an inbox subject without the two tokens that `TransportCore` appends, which identify the request or
- * subscription.
- */
+/** Returns the inbox prefix of an inbox subject, by removing the last two tokens. `TransportCore` appends these tokens to identify the request or subscription. */
 export function inboxOf(subject: string): string {
   return subject.slice(0, subject.lastIndexOf(".", subject.lastIndexOf(".") - 1));
 }

@@ -1,18 +1,15 @@
 import type { Clock } from "@quorate/base";
 import type { RequestResult } from "./transport";
 
-/**
- * The time in which a whole window of parts should pass the link. Parts in flight delay all other messages on
- * it.
- */
-const WINDOW_MS = 500;
-/** The longest timeout for a part. A sender forgets a transfer for which it gets no request for this long. */
+/** The flow-control window of a multi-part transfer is sized so that all parts in flight cross the link within this time. Parts in flight delay all other messages on the link. */
+const WINDOW_TRANSIT_TARGET_MS = 500;
+/** The maximum timeout of a request for one part. The sender forgets a transfer if it gets no request for a part for this long. */
 const TIMEOUT_MS_MAX = 30_000;
 
 export interface TransferWindowOptions {
-  /** The most parts in flight at once. */
+  /** The maximum number of parts in flight at once. */
   readonly windowMax: number;
-  /** After this time, a part counts as lost on a fast link. */
+  /** The minimum timeout of a request for one part, which applies on a fast link. */
   readonly timeoutMsMin: number;
 }
 
@@ -34,19 +31,18 @@ export class TransferWindow {
     this.timeoutMs = options.timeoutMsMin;
   }
 
-  /** Wraps the callback of a request that is sent now, to learn from its result. */
+  /** Wraps the callback of a request that is about to be sent. The wrapper measures the response time, and adapts the window and the timeout to it. */
   timed(callback: (result: RequestResult) => void): (result: RequestResult) => void {
     const { window, timeoutMs, options, clock } = this;
     const sentAt = clock.now();
     return (result) => {
       if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
         const tookMs = clock.now() - sentAt;
-        this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_MS) / tookMs)));
-        // A timeout may mean an outage, whose end must be noticed soon. Only a response proves that the link
-        // is slow.
-        const limitMs =
+        this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_TRANSIT_TARGET_MS) / tookMs)));
+        // A timeout may mean an outage, and the end of an outage must be noticed soon, so a timeout alone raises the next timeout only a little. Only a late response proves that the link is slow.
+        const timeoutLimitMs =
           result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
-        this.timeoutMs = Math.min(limitMs, Math.max(options.timeoutMsMin, 2 * tookMs));
+        this.timeoutMs = Math.min(timeoutLimitMs, Math.max(options.timeoutMsMin, 2 * tookMs));
       }
       callback(result);
     };

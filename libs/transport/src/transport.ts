@@ -18,7 +18,7 @@ export interface Transport extends AsyncDisposable {
    * The prefix of the subjects on which the broker lets this client receive. It may change after a reconnect.
    */
   inboxPrefix?(): string;
-  /** The listener is called on each change, in order. */
+  /** Registers a listener that is called for each change of the connection status, in order. */
   onStatus(listener: (status: TransportStatus) => void): Subscription;
 
   /** True if messages to `subject` reach their receiver without the broker at the moment. */
@@ -36,11 +36,9 @@ export interface Transport extends AsyncDisposable {
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
 
   /**
-   * Like `publish`, for a large response: it is sent only as fast as it leaves this process. `payload` must
-   * not change meanwhile.
+   * Like `publish`, but for a large response, which is sent with backpressure: only as fast as the bytes leave this process. `payload` must not change meanwhile.
    *
-   * @param sent Called once unless this returns false, possibly before it returns. `isUnused` is false if
-   *   `payload` is above `MESSAGE_BYTES_MAX`, because the requester has yet to fetch it.
+   * @param sent Called once, unless this method returns false, and possibly before this method returns. `isUnused` says whether `payload` may be reused. It is false if `payload` is larger than `MESSAGE_BYTES_MAX`, because the requester has yet to fetch such a payload.
    */
   publishPaced?(
     subject: string,
@@ -62,7 +60,7 @@ export interface Transport extends AsyncDisposable {
     options?: SubscribeOptions,
   ): Subscription;
 
-  /** Opens a subject that only this client receives. Others can send there once they know it. */
+  /** Subscribes to a new subject that only this client receives. Other clients can send to the subject once they know it. */
   openInbox(handler: (message: InboundMessage) => void): Inbox;
 
   /**
@@ -80,14 +78,14 @@ export interface Transport extends AsyncDisposable {
   ): void;
 
   /**
-   * Like `publish`, for a receiver in this process.
+   * Like `publish`, but passes a parcel (a message object that is not encoded) to a receiver in this process.
    *
    * @returns False if nothing was sent. See `publishPayload`.
    */
   publishParcel?(subject: string, parcel: Parcel, options?: PublishOptions): boolean;
 
   /**
-   * Like `request`, for a receiver in this process.
+   * Like `request`, but passes a parcel (a message object that is not encoded) to a receiver in this process.
    *
    * @returns False if nothing was sent; `callback` never runs then.
    */
@@ -113,16 +111,16 @@ export interface Transport extends AsyncDisposable {
   flush(): Promise<void>;
 }
 
-/** A response that is never in memory as a whole. */
+/** A response that is read in chunks, so that it is never entirely in memory. */
 export interface AnswerStream {
   readonly length: number;
   /**
-   * Reads the next chunk, which must not change any more.
+   * Reads the next chunk of the response. The chunk's bytes must not change afterwards.
    *
-   * @param done Gets the chunk, possibly at once. It is never called if the rest of the response is lost.
+   * @param done Gets the chunk, possibly synchronously. `done` is never called if the rest of the response is lost.
    */
   next(done: (piece: Uint8Array) => void): void;
-  /** Idempotent. */
+  /** Closes the stream. Idempotent. */
   close(): void;
 }
 
@@ -149,10 +147,7 @@ export interface PublishOptions {
    * up to {@link Transport.wholeBytesMax} bytes, and a larger one is not sent. See `takesParts`.
    */
   readonly whole?: boolean;
-  /**
-   * True: `payload` never changes, also after the call. A receiver in this process then gets it without a
-   * copy.
-   */
+  /** If true, the caller promises that `payload` never changes, even after the call. A receiver in this process then gets the payload without a copy. */
   readonly lasting?: boolean;
 }
 
@@ -177,12 +172,10 @@ export type InstanceState = "ready" | "spread" | "unready";
  * `InstanceSubjects`.
  */
 export interface InstanceOptions {
-  /**
-   * The subjects of the queue group for which the instance can be addressed directly. They have no wildcards.
-   */
+  /** The queue group's subjects for which this instance can be addressed directly. The subjects contain no wildcards. */
   readonly subjects: readonly string[];
   readonly state: () => InstanceState;
-  /** Called for each request whose sender has left the choice of the instance to the broker. */
+  /** Called for each request that was sent to the queue group, rather than directly to this instance. */
   readonly sawRequestOfGroup?: ((message: InboundMessage) => void) | undefined;
 }
 
@@ -195,12 +188,12 @@ export interface InboundMessage {
   readonly reply: string | undefined;
   /** True if the payload never changes, so that it needs no copy. */
   readonly isLasting?: boolean | undefined;
-  /** Set if a sender in this process has sent a parcel. The payload is empty then. */
+  /** The message as an object that was never encoded. Set only if the sender is in this process; `payload` is then empty. */
   readonly parcel?: Parcel | undefined;
 }
 
 export interface RequestOptions {
-  /** Milliseconds until "timeout". */
+  /** The time in milliseconds after which the request fails with "timeout". */
   readonly timeoutMs: number;
   readonly headers?: Headers | undefined;
   /** See {@link PublishOptions.lasting}. */
@@ -224,22 +217,16 @@ export type RequestResult =
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
-  /**
-   * The request was not sent, because there is no connection or too many requests are pending. `isHeld`: it
-   * has waited for an instance.
-   */
+  /** The request was not sent, because there is no connection or too many requests are pending. `isHeld` is true if the request was queued while the client looked for a service instance. */
   | {
       readonly kind: "not-sent";
       readonly reason?: string;
-      /** Names the reason for programs. */
+      /** A machine-readable name for the reason. */
       readonly name?: string;
       readonly isHeld?: boolean;
       readonly brokerError?: string;
     }
-  /**
-   * The outcome is unknown: the request may have been received and executed. "disconnected" means that the
-   * connection broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.
-   */
+  /** The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection broke meanwhile. "abandoned" means that `InstanceChoice` has failed over from the receiver to another instance. */
   | {
       readonly kind: "no-answer";
       readonly why: "timeout" | "disconnected" | "closed" | "abandoned";
@@ -252,16 +239,16 @@ export interface ServiceDefinition {
   readonly version: string;
   readonly description: string;
   readonly queue: string;
-  /** Shown by discovery with the service. */
+  /** Metadata that NATS service discovery shows for the service. */
   readonly metadata?: Readonly<Record<string, string>>;
   readonly endpoints: readonly ServiceEndpoint[];
 }
 
 export interface ServiceEndpoint {
-  /** Letters, digits, `-` and `_`. */
+  /** The endpoint's name, made of letters, digits, `-` and `_`. */
   readonly name: string;
   readonly subject: string;
-  /** Shown by discovery with the endpoint. */
+  /** Metadata that NATS service discovery shows for the endpoint. */
   readonly metadata?: Readonly<Record<string, string>>;
   /** True while clients that are connected to this process may bypass the queue group. Default: never. */
   readonly takesOwnClients?: (() => boolean) | undefined;
@@ -269,8 +256,9 @@ export interface ServiceEndpoint {
   readonly takesOwnReads?: (() => boolean) | undefined;
   readonly instance?: InstanceOptions | undefined;
   /**
-   * @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last
-   *   error.
+   * Handles a request to the endpoint.
+   *
+   * @param failed Counts a failed request in the service's statistics (`$SRV.STATS`), which show `why` as the last error.
    */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }
@@ -280,10 +268,9 @@ export interface ServiceHandle {
 }
 
 /**
- * Returns the payload for use after the handler has returned. Copies it only if its memory may change.
+ * Returns a payload that stays valid after the message handler has returned. The payload is copied only if its memory may change.
  *
- * @param arena Takes the copy, if a cache will keep it. Otherwise the copy lies in Node's pool, and keeps 64
- *   KiB of that alive.
+ * @param arena The arena to copy into. Pass an arena if a cache will keep the copy. Otherwise the copy is allocated in Node's buffer pool, where it keeps a 64 KiB slab alive.
  */
 export function retainPayload(
   { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,

@@ -1,16 +1,12 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/**
- * Schedules the streams that have items to deliver. All streams share an event until its delivery is encoded,
- * so one large value could become hundreds of copies at once. Therefore large deliveries go through a fair
- * queue by client, and only small ones leave at once.
- */
+/** Schedules the watch streams that have items to deliver. An event is shared by all streams until their deliveries are encoded, so one large value could turn into hundreds of copies at once. Therefore large deliveries wait in a queue that is fair among clients, and only small deliveries are sent at once. */
 export class DeliveryScheduler {
   readonly #smallDeliveries = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
   readonly #tickets = new Map<HubStream, Ticket<HubStream>>();
-  /** The bytes of all large deliveries that were taken. */
+  /** The total size of all large deliveries that `take` has returned so far. */
   takenBytes = 0;
 
   constructor(private readonly smallBytesMax = Infinity) {}
@@ -23,7 +19,7 @@ export class DeliveryScheduler {
     return stream.queue.waitingBytes > this.smallBytesMax;
   }
 
-  /** Schedules a stream for delivery. Call it after each item that the stream gets. */
+  /** Schedules a watch stream for delivery. Call this method after each item that is pushed to the stream. */
   add(stream: HubStream): void {
     if (!this.isLarge(stream)) return void this.#smallDeliveries.add(stream);
     if (this.#tickets.has(stream)) return;
@@ -38,14 +34,14 @@ export class DeliveryScheduler {
     this.#tickets.delete(stream);
   }
 
-  /** Takes all streams with small deliveries, and others until their deliveries reach `largeBytes`. */
-  take(largeBytes: number): HubStream[] {
+  /** Takes the watch streams to deliver now: all streams with small deliveries, and streams with large deliveries until these add up to `largeBytesBudget`. */
+  take(largeBytesBudget: number): HubStream[] {
     const streams = [...this.#smallDeliveries];
     this.#smallDeliveries.clear();
-    for (const end = this.takenBytes + largeBytes; this.hasLarge && this.takenBytes < end;) {
+    for (const takenBytesLimit = this.takenBytes + largeBytesBudget; this.hasLarge && this.takenBytes < takenBytesLimit;) {
       const { item: stream, cost } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
-      // The items that came while it waited.
+      // Charges the client for the items that were added while the stream waited in the fair queue.
       this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - cost);
       this.#tickets.delete(stream);
       this.takenBytes += stream.queue.waitingBytes;

@@ -2,26 +2,23 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/**
- * Above these limits, a history request asks for all keys. The ranges are sent again for each chunk, and so
- * many ranges would filter out little.
- */
-const RANGES_MAX = { count: 256, keyBytes: 64 * 1024 };
+/** If the watchers' key ranges exceed these limits, a request for past events asks for all keys instead. The ranges are sent again for each chunk of history, and such a large set of ranges would filter out few events. */
+const HISTORY_RANGE_LIMITS = { count: 256, keyBytes: 64 * 1024 };
 
 /** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */
 export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] | undefined {
-  const distinct = new Map<string, PackedRange>();
+  const distinctRanges = new Map<string, PackedRange>();
   let keyBytes = 0;
   for (const { ranges } of watchers) {
     for (const range of ranges) {
       const { text } = range;
-      if (distinct.has(text)) continue;
-      distinct.set(text, range);
+      if (distinctRanges.has(text)) continue;
+      distinctRanges.set(text, range);
       keyBytes += range.keyBytes;
-      if (distinct.size > RANGES_MAX.count || keyBytes > RANGES_MAX.keyBytes) return undefined;
+      if (distinctRanges.size > HISTORY_RANGE_LIMITS.count || keyBytes > HISTORY_RANGE_LIMITS.keyBytes) return undefined;
     }
   }
-  return withoutOverlaps(distinct.values()).map((range) => range.unpacked());
+  return withoutOverlaps(distinctRanges.values()).map((range) => range.unpacked());
 }
 
 /**
@@ -31,8 +28,8 @@ export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] |
  */
 export function coveredBy(readRanges: readonly KeyRange[] | undefined): (watcher: Watcher) => boolean {
   if (readRanges === undefined) return () => true;
-  const sorted = readRanges.map((range) => PackedRange.of(range));
+  const sortedReadRanges = readRanges.map((range) => PackedRange.of(range));
   const isCovered = ({ from, to }: PackedRange): boolean =>
-    from >= to || to <= (sorted.findLast((range) => range.from <= from)?.to ?? "");
+    from >= to || to <= (sortedReadRanges.findLast((range) => range.from <= from)?.to ?? "");
   return ({ ranges }) => ranges.every(isCovered);
 }

@@ -1,6 +1,6 @@
 import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 
-/** Keys from `from` (included) to `to` (excluded). Both are binary strings, ordered by `<`. */
+/** The keys from `from` (inclusive) to `to` (exclusive). Both bounds are binary strings (one character per byte), ordered by `<`. */
 export interface Interval {
   readonly from: string;
   readonly to: string;
@@ -27,10 +27,10 @@ export class IntervalTree<T> {
   }
 
   delete(interval: Interval, value: T): void {
-    const node = find(this.#root, interval);
+    const node = findNode(this.#root, interval);
     if (node === undefined || !has(node.values, value)) return;
     this.#size -= 1;
-    if (removeValue(node.values, value) === undefined) this.#root = remove(this.#root, interval);
+    if (removeValue(node.values, value) === undefined) this.#root = removeNode(this.#root, interval);
   }
 
   /** Calls `visitor` with every value whose interval contains `key`, in the order of the intervals. */
@@ -61,7 +61,7 @@ class Node<T> {
   left: Node<T> | undefined;
   right: Node<T> | undefined;
   height = 1;
-  /** The greatest end in this subtree. */
+  /** The greatest upper bound (`to`) of all intervals in this subtree. */
   greatestTo: string;
 
   constructor(
@@ -81,7 +81,7 @@ function visitContaining<T>(node: Node<T> | undefined, key: string, visitor: (va
   visitContaining(node.right, key, visitor);
 }
 
-function find<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
+function findNode<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
   while (node !== undefined) {
     const order = compareIntervals(interval, node.interval);
     if (order === 0) return node;
@@ -90,16 +90,16 @@ function find<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undef
   return undefined;
 }
 
-function remove<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
+function removeNode<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
   if (node === undefined) return undefined;
   const order = compareIntervals(interval, node.interval);
-  if (order < 0) node.left = remove(node.left, interval);
-  else if (order > 0) node.right = remove(node.right, interval);
+  if (order < 0) node.left = removeNode(node.left, interval);
+  else if (order > 0) node.right = removeNode(node.right, interval);
   else {
     if (node.left === undefined) return node.right;
     if (node.right === undefined) return node.left;
     const successor = leftmost(node.right);
-    successor.right = remove(node.right, successor.interval);
+    successor.right = removeNode(node.right, successor.interval);
     successor.left = node.left;
     return rebalance(successor);
   }
@@ -112,7 +112,7 @@ function leftmost<T>(node: Node<T>): Node<T> {
 }
 
 /**
- * Updates the node's height and end, and rotates if one side is two levels higher.
+ * Updates the node's `height` and `greatestTo`, and does an AVL rotation if one subtree is two levels higher than the other.
  *
  * @returns The root of the subtree.
  */

@@ -2,15 +2,15 @@ import { binaryString } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange } from "./packed-range";
 
-/** All keys that start with one of some prefixes. */
+/** A set of keys, defined by a list of prefixes: a key belongs to the set if it starts with any of the prefixes. */
 export class KeyPrefixes {
-  /** Ascending, and none starts with another. */
+  /** The prefixes in ascending order. No prefix starts with another prefix. */
   readonly #prefixes: string[] = [];
 
   constructor(prefixes: readonly Uint8Array[]) {
     for (const prefix of prefixes.map(binaryString).sort()) {
-      const last = this.#prefixes.at(-1);
-      if (last === undefined || !prefix.startsWith(last)) this.#prefixes.push(prefix);
+      const previousPrefix = this.#prefixes.at(-1);
+      if (previousPrefix === undefined || !prefix.startsWith(previousPrefix)) this.#prefixes.push(prefix);
     }
   }
 
@@ -25,7 +25,7 @@ export class KeyPrefixes {
       else high = middle;
     }
     if (low > 0 && from.startsWith(this.#prefixes[low - 1]!)) return true;
-    const next = this.#prefixes[low];
-    return next !== undefined && next < to;
+    const nextPrefix = this.#prefixes[low];
+    return nextPrefix !== undefined && nextPrefix < to;
   }
 }

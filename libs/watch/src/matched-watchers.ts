@@ -1,43 +1,39 @@
 import type { WatcherNumber, WatchEvent } from "./types";
 import type { HubStream, Watcher } from "./watcher";
 
-/** Watchers of one stream that get the same bytes. */
+/** Watchers of one watch stream that get the same encoded events. */
 export interface WatcherGroup {
   readonly stream: HubStream;
   readonly watchers: WatcherNumber[];
   readonly events: readonly Uint8Array[];
 }
 
-/**
- * Collects the watchers that match an event which is the only one of its revision, as nearly all are. The
- * watchers of one stream then share one item. So a key with thousands of watchers costs one watcher number
- * for each of them, not one event.
- */
+/** Collects the watchers that match an event, for the common case that the event is the only one in its revision. The watchers of one watch stream then share one delivery item. So if a key has thousands of watchers, each watcher adds only its number to the delivery, not a copy of the event. */
 export class MatchedWatchers {
-  /** The matching watchers whose stream's queue is full. */
+  /** The matching watchers that can't get the event, because the delivery queue of their watch stream is full. */
   readonly blocked: Watcher[] = [];
-  readonly #withoutPrevious = new Map<HubStream, WatcherGroup>();
-  readonly #withPrevious = new Map<HubStream, WatcherGroup>();
+  readonly #groupsWithoutPrevKv = new Map<HubStream, WatcherGroup>();
+  readonly #groupsWithPrevKv = new Map<HubStream, WatcherGroup>();
 
   constructor(private readonly event: WatchEvent) {}
 
   readonly add = (watcher: Watcher): void => {
     if (!watcher.wants(this.event)) return;
     const { stream, spec } = watcher;
-    const groups = spec.prevKv ? this.#withPrevious : this.#withoutPrevious;
+    const groups = spec.prevKv ? this.#groupsWithPrevKv : this.#groupsWithoutPrevKv;
     const group = groups.get(stream);
     if (group !== undefined) group.watchers.push(watcher.number);
     else if (stream.queue.isFull) this.blocked.push(watcher);
     else {
-      // All streams get the same list, so that a gateway can encode their response once.
-      const [first] = groups.values();
-      const events = first?.events ?? [watcher.encodedEvent(this.event)];
+      // All watch streams get the same `events` array, so that a gateway can encode the watch response once for all of them.
+      const [firstGroup] = groups.values();
+      const events = firstGroup?.events ?? [watcher.encodedEvent(this.event)];
       groups.set(stream, { stream, watchers: [watcher.number], events });
     }
   };
 
   *groups(): Iterable<WatcherGroup> {
-    yield* this.#withoutPrevious.values();
-    yield* this.#withPrevious.values();
+    yield* this.#groupsWithoutPrevKv.values();
+    yield* this.#groupsWithPrevKv.values();
   }
 }

@@ -1,11 +1,7 @@
 import { binaryString, binaryStringToBytes } from "@quorate/base";
 import { NO_END, type KeyRange } from "@quorate/mvcc";
 
-/**
- * A range that a watcher keeps, as binary strings. A short key takes 32 bytes as a string and about 200 as a
- * `Uint8Array`, and the index of the watchers needs the string anyway. `key` and `rangeEnd` make new bytes
- * each time.
- */
+/** A watcher's key range, stored as binary strings to save memory. A short key takes 32 bytes as a string and about 200 as a `Uint8Array`, and the watcher index needs the string anyway. The getters `key` and `rangeEnd` allocate a new byte array on each call. */
 export class PackedRange implements KeyRange {
   constructor(
     readonly from: string,
@@ -26,7 +22,7 @@ export class PackedRange implements KeyRange {
     return this.end === undefined ? undefined : binaryStringToBytes(this.end);
   }
 
-  /** The excluded end, also of a single key and of a range without an end. It is only for comparisons. */
+  /** The exclusive upper bound of the range. Unlike `end`, it is also defined for a single key and for an unbounded range. Use it only for comparisons. */
   get to(): string {
     const { from, end } = this;
     if (end === undefined) return `${from}\0`;
@@ -49,13 +45,13 @@ export class PackedRange implements KeyRange {
   }
 }
 
-/** Returns ranges with the same keys that don't overlap, in order. */
+/** Merges overlapping ranges. Returns sorted, disjoint ranges that cover the same keys. */
 export function withoutOverlaps(ranges: Iterable<PackedRange>): readonly PackedRange[] {
-  const disjoint: PackedRange[] = [];
+  const disjointRanges: PackedRange[] = [];
   for (const range of [...ranges].sort((a, b) => Number(a.from > b.from) - Number(a.from < b.from))) {
-    const last = disjoint.at(-1);
-    if (last === undefined || range.from >= last.to) disjoint.push(range);
-    else if (range.to > last.to) disjoint[disjoint.length - 1] = new PackedRange(last.from, range.end);
+    const lastRange = disjointRanges.at(-1);
+    if (lastRange === undefined || range.from >= lastRange.to) disjointRanges.push(range);
+    else if (range.to > lastRange.to) disjointRanges[disjointRanges.length - 1] = new PackedRange(lastRange.from, range.end);
   }
-  return disjoint;
+  return disjointRanges;
 }

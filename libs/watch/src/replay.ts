@@ -3,14 +3,14 @@ import type { Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 import type { WatchEvent } from "./types";
 
-/** The groups of one stream, in the order in which they are served. */
+/** The replay groups (watchers that get the same past events) of one watch stream, in the order in which they are served. */
 interface StreamGroups {
   readonly groups: Map<string, ReplayGroup>;
-  /** The total size of the unsent parts of these groups. */
+  /** The total size of the events that were collected for these groups but not sent yet. */
   bytes: number;
 }
 
-/** Watchers of one stream with the same spec and the same next revision. They all get the same events. */
+/** Watchers of one watch stream that have the same spec and the same next revision, and so get the same past events. */
 export class ReplayGroup {
   /** Events found for the group but not sent yet. */
   part: ReplayPart | undefined;
@@ -60,77 +60,77 @@ export function replay(
   send: (group: ReplayGroup, part: ReplayPart, isLast: boolean) => boolean,
   postpone?: (group: ReplayGroup, part: ReplayPart) => void,
 ): Iterable<ReplayGroup> {
-  const waiting = groupWatchers(watchers);
-  const index = new WatcherIndex<ReplayGroup>();
-  for (const group of waiting) index.addAll(group.first.ranges, group);
+  const activeGroups = groupWatchers(watchers);
+  const groupsByKeyRange = new WatcherIndex<ReplayGroup>();
+  for (const group of activeGroups) groupsByKeyRange.addAll(group.first.ranges, group);
   const takePart = (group: ReplayGroup): ReplayPart => {
     const part = group.part!;
     group.part = undefined;
     group.streamGroups.bytes -= part.bytes;
     return part;
   };
-  const stop = (group: ReplayGroup): void => {
-    waiting.delete(group);
-    index.deleteAll(group.first.ranges, group);
+  const stopReplayingTo = (group: ReplayGroup): void => {
+    activeGroups.delete(group);
+    groupsByKeyRange.deleteAll(group.first.ranges, group);
   };
-  const flush = (group: ReplayGroup, isLast: boolean): void => {
-    if (group.part !== undefined && !send(group, takePart(group), isLast)) stop(group);
+  const sendPendingPart = (group: ReplayGroup, isLast: boolean): void => {
+    if (group.part !== undefined && !send(group, takePart(group), isLast)) stopReplayingTo(group);
   };
-  const overfull = new Map<StreamGroups, number>();
-  const postponeExcess = (freeBytes: number, { groups }: StreamGroups): void => {
-    let bytes = 0;
-    for (const [name, group] of groups) {
+  const freeBytesByOverfullStream = new Map<StreamGroups, number>();
+  const postponeGroupsThatDoNotFit = (freeBytes: number, { groups }: StreamGroups): void => {
+    let keptBytes = 0;
+    for (const [groupKey, group] of groups) {
       if (group.part === undefined) continue;
-      if (bytes < freeBytes) bytes += group.part.bytes;
+      if (keptBytes < freeBytes) keptBytes += group.part.bytes;
       else {
         postpone!(group, takePart(group));
-        stop(group);
-        groups.delete(name);
+        stopReplayingTo(group);
+        groups.delete(groupKey);
       }
     }
   };
-  for (let eventIndex = 0; eventIndex < events.length && waiting.size > 0;) {
-    const end = endOfRevision(events, eventIndex);
+  for (let eventIndex = 0; eventIndex < events.length && activeGroups.size > 0;) {
+    const revisionEndIndex = endOfRevision(events, eventIndex);
     const revision = events[eventIndex]!.main;
-    const full = new Set<ReplayGroup>();
-    for (; eventIndex < end; eventIndex += 1) {
+    const groupsWithFullPart = new Set<ReplayGroup>();
+    for (; eventIndex < revisionEndIndex; eventIndex += 1) {
       const event = events[eventIndex]!;
-      index.visit(event.key, (group) => {
+      groupsByKeyRange.visit(event.key, (group) => {
         if (!group.first.wants(event)) return;
         group.part ??= new ReplayPart(revision);
-        const bytes = group.first.encodedEvent(event);
-        group.part.add(revision, bytes);
+        const encodedEvent = group.first.encodedEvent(event);
+        group.part.add(revision, encodedEvent);
         const { streamGroups } = group;
-        streamGroups.bytes += bytes.length;
+        streamGroups.bytes += encodedEvent.length;
         if (postpone !== undefined && streamGroups.groups.size > 1) {
           const { freeBytes } = group.first.stream.queue;
-          if (streamGroups.bytes > 2 * freeBytes) overfull.set(streamGroups, freeBytes);
+          if (streamGroups.bytes > 2 * freeBytes) freeBytesByOverfullStream.set(streamGroups, freeBytes);
         }
-        if (group.part.bytes >= partBytesMax) full.add(group);
+        if (group.part.bytes >= partBytesMax) groupsWithFullPart.add(group);
       });
-      if (overfull.size === 0) continue;
-      overfull.forEach(postponeExcess);
-      overfull.clear();
+      if (freeBytesByOverfullStream.size === 0) continue;
+      freeBytesByOverfullStream.forEach(postponeGroupsThatDoNotFit);
+      freeBytesByOverfullStream.clear();
     }
-    for (const group of full) flush(group, false);
+    for (const group of groupsWithFullPart) sendPendingPart(group, false);
   }
-  for (const group of [...waiting]) flush(group, true);
-  return waiting;
+  for (const group of [...activeGroups]) sendPendingPart(group, true);
+  return activeGroups;
 }
 
-/** Returns the index after the last event that has the same revision as the one at `from`. */
+/** Returns the index just past the last event that has the same revision as `events[from]`. */
 export function endOfRevision(events: readonly WatchEvent[], from: number): number {
   const { main } = events[from]!;
-  let to = from + 1;
-  while (to < events.length && events[to]!.main === main) to += 1;
-  return to;
+  let endIndex = from + 1;
+  while (endIndex < events.length && events[endIndex]!.main === main) endIndex += 1;
+  return endIndex;
 }
 
 function groupWatchers(watchers: Iterable<Watcher>): Set<ReplayGroup> {
-  const byStream = new Map<Watcher["stream"], StreamGroups>();
+  const groupsByStream = new Map<Watcher["stream"], StreamGroups>();
   const groups = new Set<ReplayGroup>();
   for (const watcher of watchers) {
-    const streamGroups = byStream.getOrInsertComputed(watcher.stream, () => ({
+    const streamGroups = groupsByStream.getOrInsertComputed(watcher.stream, () => ({
       groups: new Map(),
       bytes: 0,
     }));

@@ -1,13 +1,13 @@
 import type { Brand } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 
-/** Identifies a stream of deliveries to one subscriber. 64 random bits, never used twice. */
+/** Identifies a watch stream, which carries the deliveries to one subscriber. The id is 64 random bits, and is never reused. */
 export type StreamId = Brand<bigint, "StreamId">;
 
-/** The fair-queue flow of a stream: its client, and the connection within that client. */
+/** The identity under which a watch stream is scheduled in a fair queue: its client, and the connection within that client. */
 export type StreamFlow = readonly [client: string, connection: string];
 
-/** Identifies the fan-out process that serves a stream. 64 random bits, new at each start. */
+/** Identifies the fan-out process that serves a watch stream. The id is 64 random bits, chosen at each process start. */
 export type SourceId = Brand<bigint, "SourceId">;
 
 /** Identifies a watcher within its stream. The subscriber counts from 1 and uses no number twice. */
@@ -22,11 +22,11 @@ export interface EventPosition {
   readonly sub: number;
 }
 
-/** An event on its way to watchers. It stays encoded; the core reads only the fields that it matches by. */
+/** An event on its way to watchers. The event stays encoded in `bytes`; only the fields needed to match it with watchers are decoded. */
 export interface WatchEvent {
   readonly kind: "put" | "delete";
   readonly main: Revision;
-  /** A binary string, with one character for each byte. */
+  /** The key as a binary string, with one character for each byte. */
   readonly key: string;
   /** The encoded event. */
   readonly bytes: Uint8Array;
@@ -34,21 +34,17 @@ export interface WatchEvent {
   readonly headBytes: number;
 }
 
-/** The events that a watcher gets, and their fields. */
+/** Specifies which events a watcher gets, and whether they include the previous key-value. */
 export interface WatcherSpec {
   readonly range: KeyRange;
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /**
-   * Asks to serve this watcher and the next one as one, so that the events of both ranges come in order. Both
-   * must be created in the same message. Merged watchers go by the number of the first: only it gets items,
-   * and all end with it.
-   */
+  /** Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in revision order. Both watchers must be created in the same message. Merged watchers are identified by the first watcher's number: only that watcher gets items, and ending it ends them all. */
   readonly mergeWithNext?: boolean;
 }
 
-/** A subscriber's command to its stream. Commands are numbered from 1 and carried out in order, each once. */
+/** A command from a subscriber to the server of its watch stream. Commands are numbered from 1, and are executed in order, exactly once. */
 export type WatchCommand =
   | {
       readonly kind: "create";
@@ -56,47 +52,38 @@ export type WatchCommand =
       readonly spec: WatcherSpec;
       /** The first revision to send. 0 means only new events. */
       readonly next: Revision;
-      /** The subscriber has got the events of `next` before this sub revision. Default: 0. */
+      /** The sub revision at which to resume within the revision `next`. The subscriber already has the earlier events of that revision. Default: 0. */
       readonly nextSub?: number;
-      /** The newest revision that the subscriber has seen. A watcher of new events starts after it. */
+      /** The newest revision that the subscriber has seen. A watcher that wants only new events starts after this revision. */
       readonly seen: Revision;
     }
   | { readonly kind: "cancel"; readonly watcher: WatcherNumber }
-  /**
-   * Requests a progress item. It only comes if the watchers have been sent everything. An empty list means
-   * all watchers.
-   */
+  /** Requests a progress notification. The notification is sent only if the listed watchers are synced. An empty list means all watchers. */
   | { readonly kind: "progress"; readonly watchers: readonly WatcherNumber[] };
 
-/** An item of a delivery. */
+/** One item in a delivery to a watch subscriber: a batch of events, or a notification about watchers. */
 export type WatchItem =
   | {
       readonly kind: "created";
       readonly watcher: WatcherNumber;
       /** The first revision that will be sent. */
       readonly next: Revision;
-      /** Same as in the command. */
+      /** The `nextSub` of the create command: the sub revision at which the watcher resumes. */
       readonly nextSub?: number;
       /** The store's revision when the watcher was created. */
       readonly revision: Revision;
     }
   | {
       readonly kind: "events";
-      /** At least one. Each of them gets all the events. */
+      /** The watchers that this item is for: at least one. Each watcher gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /**
-       * The revision for the response header. The watchers have all events up to it, because etcd's clients
-       * resume after it. So in a catch-up, only the last item has the store's newest revision.
-       */
+      /** The revision for the watch response's header. etcd's clients resume after this revision, so the watchers must have been sent all events up to it. Therefore, while watchers catch up, only the last item carries the store's newest revision. */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;
-      /**
-       * Set if the events are a part of the revision `next`, which is too large for one item. More events
-       * follow from this sub revision on. The last part doesn't have the field and may be empty.
-       */
+      /** Set if the revision `next` is too large for one item, and this item carries only a part of it. The remaining events start at this sub revision. The last part lacks this field, and may be empty. */
       readonly nextSub?: number;
-      /** Encoded events, in order. Whole revisions, except for parts. */
+      /** The encoded events, in order. They form complete revisions, unless a large revision is split into parts (see `nextSub`). */
       readonly events: readonly Uint8Array[];
     }
   /** The watcher ended because its next revision was compacted. */
@@ -107,12 +94,12 @@ export type WatchItem =
       readonly watchers: readonly WatcherNumber[];
     };
 
-/** A message from a source to a subscriber. */
+/** A message from the process that serves a watch stream to the stream's subscriber. */
 export interface WatchDelivery {
   readonly stream: StreamId;
-  /** The number of the last delivery with items: this one, if it has any. */
+  /** The sequence number of this delivery. A delivery without items repeats the number of the last delivery that had items. */
   readonly sequence: number;
-  /** The number of the last command carried out. */
+  /** The sequence number of the subscriber's last command that has been executed. */
   readonly commands: number;
   readonly items: readonly WatchItem[];
   /** Every watcher that is not in `behind` has been sent everything up to this revision. */

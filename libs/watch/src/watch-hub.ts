@@ -54,39 +54,33 @@ import { estimateWatcherBytes, HubStream, Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 
 export interface WatchHubOptions {
-  /** Bytes of recent events kept in memory for watchers that are a little behind. */
+  /** The maximum size of the event window: the in-memory cache of recent events, which serves watchers that are slightly behind. */
   readonly windowBytesMax: number;
-  /** Deliveries to one subscriber that may be unacknowledged. */
+  /** The maximum number of unacknowledged deliveries to one subscriber. */
   readonly deliveriesMax: number;
-  /** An item of past events ends at the end of the revision in which it reaches this size. */
+  /** A soft limit on the size of a delivery item with past events. The revision that reaches the limit is still included in full. */
   readonly itemBytesMax: number;
-  /** Events from the window that are replayed between two calls of `takeDeliveries`. Default: no limit. */
+  /** The maximum number of cached events that are replayed between two calls of `takeDeliveries`. Default: no limit. */
   readonly replayEventsMax?: number;
-  /** Deliveries above this size go through a fair queue. Default: none does. */
+  /** Deliveries above this size wait in a queue that is fair among clients. Default: no delivery waits. */
   readonly smallDeliveryBytesMax?: number;
 }
 
-/**
- * In a stream with more watchers than this, the watchers that get the same events of a revision are grouped
- * first, and share one item.
- */
-const GROUPING_THRESHOLD = 32;
-/** The memory of a stream without watchers. */
-const STREAM_BYTES = 3 * 1024;
-/**
- * The grace period, in ticks, in which watchers that were synced before a gap may still read compacted
- * history. A node keeps that history no longer.
- */
+/** If a watch stream has more watchers than this, its watchers are grouped before a multi-event revision is delivered. Watchers that get the same events then share one delivery item. */
+const WATCHER_GROUPING_THRESHOLD = 32;
+/** The estimated memory use of a watch stream that has no watchers. */
+const EMPTY_STREAM_BYTES = 3 * 1024;
+/** A grace period, in ticks of one second. During it, watchers that fell behind only because of a gap in the event feed may still read compacted history. Afterwards, the raft node no longer retains that history. */
 export const GRACE_TICKS = 30;
 const DEFAULT_FLOW: StreamFlow = ["", ""];
 
-/** All events of the revisions after `prevRevision` up to `revision`. */
+/** A batch in the event feed from a raft node: all events after `prevRevision`, up to and including `revision`. */
 export interface FeedBatch {
   readonly prevRevision: Revision;
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly events: readonly WatchEvent[];
-  /** The events lack their previous key-values. Watchers that need them read these revisions from history. */
+  /** True if the events lack their previous key-values. Watchers that need `prevKv` must then read these revisions from the store's history. */
   readonly withoutPrevious?: boolean;
 }
 
@@ -95,22 +89,19 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
-  /** Set if the node may respond with history that it has retained beyond a compaction. */
+  /** Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node may then respond with history that it has retained despite a compaction. */
   readonly wasSynced?: true;
-  /** The keys whose events are needed, in order. Default: all. */
+  /** The sorted key ranges whose events are needed. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
-  /** The free bytes in the queue of the stream for which the history is read. */
+  /** The free space, in bytes, in the delivery queue of the watch stream for which the history is read. */
   readonly roomBytes?: number;
 }
 
-/**
- * Every event of the query's keys from `from` up to `next`. A chunk that begins or ends within a revision has
- * only events of that revision.
- */
+/** A raft node's response to a `HistoryQuery`: every event of the queried keys, from the position `from` up to the position `next`. A chunk that begins or ends in the middle of a revision contains only events of that revision. */
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
-  /** The work that the node spent on events which it filtered out, counted in events. Default: 0. */
+  /** The work that the raft node spent on events that it filtered out, as a number of events. Default: 0. */
   readonly skipped?: number;
 }
 
@@ -120,50 +111,44 @@ export interface HistoryChunk extends HistoryQuery {
  */
 export class WatchHub {
   readonly #streams = new Map<StreamId, HubStream>();
-  readonly #synced = new WatcherIndex<Watcher>();
-  /** Streams with unsynced watchers. */
-  readonly #lagging = new Set<HubStream>();
-  readonly #pending: DeliveryScheduler;
-  readonly #window: EventWindow;
-  /**
-   * The watchers that need previous key-values. The window has these values from the revision `#previousFrom`
-   * on.
-   */
+  readonly #syncedWatchers = new WatcherIndex<Watcher>();
+  /** The watch streams that have unsynced watchers. */
+  readonly #laggingStreams = new Set<HubStream>();
+  readonly #deliveryScheduler: DeliveryScheduler;
+  readonly #eventWindow: EventWindow;
+  /** The watchers that need previous key-values (`prevKv`). The cached events include these values from the revision `#prevKvAvailableFrom` on. */
   readonly #prevKvWatchers = new Set<Watcher>();
-  #previousFrom = 0 as Revision;
+  #prevKvAvailableFrom = 0 as Revision;
   #compactRevision: Revision;
-  /**
-   * The newest compaction that the feed and all watchers with `wasSynced` have passed. `#graceTicks` counts
-   * the ticks since a later one became known.
-   */
-  #passedCompaction: Revision;
+  /** The newest compaction revision whose compacted history the hub no longer needs: the event feed has passed this revision, and so have all watchers with `wasSynced`. `#graceTicks` counts the ticks since the hub learned of a later compaction. */
+  #passedCompactRevision: Revision;
   #graceTicks = 0;
-  /** Streams whose unsynced watchers may be servable now. */
-  readonly #catchUpDue = new Set<HubStream>();
-  /** Streams that may have watchers which the window can serve. */
-  readonly #replayDue = new Set<HubStream>();
-  /** The work spent on replaying the window since the last `takeDeliveries`, counted in events. */
+  /** The watch streams whose unsynced watchers should be checked, because these may be able to catch up now. */
+  readonly #streamsToCatchUp = new Set<HubStream>();
+  /** The watch streams that may have watchers which can be served from the cache of recent events. */
+  readonly #streamsToReplay = new Set<HubStream>();
+  /** The work spent on replaying cached events since the last `takeDeliveries`, as a number of events. */
   #replayedEvents = 0;
   readonly #windowScheduler = new CatchUpScheduler();
   readonly #historyScheduler = new CatchUpScheduler();
-  /** The newest revision that a subscriber has seen. Watchers may wait until the feed reaches it. */
-  #highestSeen = 0 as Revision;
+  /** The newest revision that any subscriber has reported as seen. A watcher may have to wait until the event feed reaches this revision. */
+  #highestSeenRevision = 0 as Revision;
 
   constructor(
     private readonly options: WatchHubOptions,
-    /** The position at which the feed starts. */
+    /** The position at which the event feed from the raft node starts. */
     start: { readonly revision: Revision; readonly compactRevision: Revision },
-    /** Is notified when streams and watchers allocate or free memory. */
+    /** The memory accounting, which is notified when watch streams and watchers allocate or free memory. */
     private readonly memory?: { charge(flow: StreamFlow, bytes: number): void },
   ) {
-    this.#pending = new DeliveryScheduler(options.smallDeliveryBytesMax);
-    this.#window = new EventWindow(options.windowBytesMax, start.revision);
-    this.#compactRevision = this.#passedCompaction = start.compactRevision;
+    this.#deliveryScheduler = new DeliveryScheduler(options.smallDeliveryBytesMax);
+    this.#eventWindow = new EventWindow(options.windowBytesMax, start.revision);
+    this.#compactRevision = this.#passedCompactRevision = start.compactRevision;
   }
 
   /** The newest revision whose events have arrived in the feed, or can be read from history. */
   get revision(): Revision {
-    return this.#window.revision;
+    return this.#eventWindow.revision;
   }
 
   get streamCount(): number {
@@ -171,26 +156,26 @@ export class WatchHub {
   }
 
   get watcherCount(): number {
-    return this.#synced.size + this.unsyncedCount;
+    return this.#syncedWatchers.size + this.unsyncedCount;
   }
 
-  /** Whether the feed should include previous key-values. */
+  /** True if some watcher needs `prevKv`, so that the event feed should include previous key-values. */
   get wantsPrevious(): boolean {
     return this.#prevKvWatchers.size > 0;
   }
 
-  /** True if the owner should take deliveries again soon, because the window has more for some watchers. */
+  /** True if the hub's owner should call `takeDeliveries` again soon, because more cached events are waiting to be replayed. */
   get isReplaying(): boolean {
-    return this.#replayDue.size > 0;
+    return this.#streamsToReplay.size > 0;
   }
 
   get deliveryScheduler(): Readonly<Pick<DeliveryScheduler, "hasLarge" | "takenBytes">> {
-    return this.#pending;
+    return this.#deliveryScheduler;
   }
 
   get unsyncedCount(): number {
     let count = 0;
-    for (const { unsynced } of this.#lagging) for (const { ranges } of unsynced) count += ranges.length;
+    for (const { unsynced } of this.#laggingStreams) for (const { ranges } of unsynced) count += ranges.length;
     return count;
   }
 
@@ -203,7 +188,7 @@ export class WatchHub {
     return this.#packedRangesOf(id).map((range) => range.unpacked());
   }
 
-  /** The length of {@link rangesOf}. */
+  /** Returns the number of key ranges that the stream's watchers have requested. */
   rangeCountOf(id: StreamId): number {
     return this.#packedRangesOf(id).length;
   }
@@ -214,7 +199,7 @@ export class WatchHub {
     );
   }
 
-  /** The number of commands that the stream has carried out. */
+  /** Returns how many of the subscriber's commands (create, cancel, progress) have been executed on the watch stream. */
   commandCountOf(id: StreamId): number {
     return this.#streams.get(id)?.commands ?? 0;
   }
@@ -226,25 +211,25 @@ export class WatchHub {
   }
 
   /**
-   * Opens a stream, unless it is open already.
+   * Opens a watch stream, unless it is open already.
    *
-   * @param windowBytes Bytes that may be unacknowledged.
-   * @param takesParts Whether the subscriber accepts large revisions in parts.
+   * @param windowBytes The flow-control window: the maximum number of unacknowledged bytes.
+   * @param takesParts Whether the subscriber accepts a large revision in several parts.
    */
   open(id: StreamId, windowBytes: number, takesParts: boolean, flow = DEFAULT_FLOW): void {
     if (this.#streams.has(id)) return;
     const { deliveriesMax } = this.options;
     const stream = new HubStream(id, flow, { windowBytes, deliveriesMax, takesParts });
     this.#streams.set(id, stream);
-    this.#trackMemory(stream, STREAM_BYTES);
+    this.#trackMemory(stream, EMPTY_STREAM_BYTES);
   }
 
   close(id: StreamId): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    for (const watcher of stream.watchers.values()) this.#remove(watcher);
+    for (const watcher of stream.watchers.values()) this.#removeWatcher(watcher);
     this.#streams.delete(id);
-    this.#pending.delete(stream);
+    this.#deliveryScheduler.delete(stream);
     this.#trackMemory(stream, -stream.bytes);
   }
 
@@ -253,20 +238,17 @@ export class WatchHub {
     for (const stream of this.#streams.values()) this.#trackMemory(stream, -stream.bytes);
   }
 
-  /**
-   * Carries out `commands`, numbered from `first` on. Skips repeated commands, and all commands after a lost
-   * one.
-   */
-  command(id: StreamId, first: number, commands: readonly WatchCommand[]): void {
+  /** Executes a subscriber's commands, whose sequence numbers start at `firstCommandNumber`. Skips duplicates. If an earlier command was lost, skips all commands after the gap. */
+  command(id: StreamId, firstCommandNumber: number, commands: readonly WatchCommand[]): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    const merged: CreateCommand[] = [];
+    const createCommandsToMerge: CreateCommand[] = [];
     commands.forEach((command, index) => {
-      if (first + index !== stream.commands + 1) return;
+      if (firstCommandNumber + index !== stream.commands + 1) return;
       stream.commands += 1;
       if (command.kind !== "create") return this.#execute(stream, command);
-      merged.push(command);
-      if (!mergesWith(command, commands[index + 1])) this.#create(stream, merged.splice(0));
+      createCommandsToMerge.push(command);
+      if (!mergesWith(command, commands[index + 1])) this.#createWatcher(stream, createCommandsToMerge.splice(0));
     });
   }
 
@@ -274,13 +256,10 @@ export class WatchHub {
   acknowledge(id: StreamId, sequence: number): void {
     const stream = this.#streams.get(id);
     if (stream?.queue.acknowledge(sequence) === true && stream.unsynced.size > 0)
-      this.#catchUpDue.add(stream);
+      this.#streamsToCatchUp.add(stream);
   }
 
-  /**
-   * Adds events that a raft node applied. Known revisions are ignored. After a gap, watchers get the missing
-   * events from history.
-   */
+  /** Adds a batch of events that a raft node has applied. Revisions that the hub already has are ignored. If there is a gap before the batch, watchers get the missing events from the store's history. */
   feed(batch: FeedBatch): void {
     this.#onCompacted(batch.compactRevision);
     if (batch.revision <= this.revision) return;
@@ -292,69 +271,64 @@ export class WatchHub {
     );
     if (batch.withoutPrevious === true) this.#onBatchWithoutPrevious(batch.revision);
     const events = batch.events.filter((event) => event.main > oldRevision);
-    for (let from = 0; from < events.length;) {
-      const to = endOfRevision(events, from);
-      this.#deliverLive(events, from, to);
-      from = to;
+    for (let revisionStartIndex = 0; revisionStartIndex < events.length;) {
+      const revisionEndIndex = endOfRevision(events, revisionStartIndex);
+      this.#deliverLive(events, revisionStartIndex, revisionEndIndex);
+      revisionStartIndex = revisionEndIndex;
     }
-    this.#window.append(events, batch.revision);
-    this.#wakeWaiting(oldRevision);
+    this.#eventWindow.append(events, batch.revision);
+    this.#wakeWaitingWatchers(oldRevision);
   }
 
   #onBatchWithoutPrevious(revision: Revision): void {
-    this.#previousFrom = (revision + 1) as Revision;
+    this.#prevKvAvailableFrom = (revision + 1) as Revision;
     for (const watcher of this.#prevKvWatchers)
-      if (watcher.synced && watcher.next <= revision) this.#desync(watcher, (this.revision + 1) as Revision);
+      if (watcher.synced && watcher.next <= revision) this.#markUnsynced(watcher, (this.revision + 1) as Revision);
   }
 
   /**
-   * Handles a batch that was too large for the feed, and so came without events. Watchers of other keys stay
-   * synced.
+   * Handles an applied batch that was too large for the event feed, and so arrived without its events. Watchers of unaffected keys stay synced.
    *
-   * @param changedPrefixes Each changed key starts with one of them.
+   * @param changedPrefixes Every key that the batch changed starts with one of these prefixes.
    */
   skipLarge(batch: Omit<FeedBatch, "events">, changedPrefixes: readonly Uint8Array[]): void {
     this.skipTo(batch.prevRevision);
-    this.#skip(batch.revision, new KeyPrefixes(changedPrefixes));
+    this.#advanceWithoutEvents(batch.revision, new KeyPrefixes(changedPrefixes));
     this.#onCompacted(batch.compactRevision);
   }
 
-  /**
-   * Handles a batch that has no events because there were no watchers. It may be older than the watchers
-   * created since, so they don't count as synced before it: a watcher that starts at a compacted revision
-   * must be rejected.
-   */
+  /** Handles an applied batch that arrived without events because the fan-out had no watchers at that time. Watchers created since then may be newer than the batch, so they are not marked `wasSynced`. Otherwise a watcher that starts at a compacted revision would not be rejected. */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
-    this.#skip(batch.revision, undefined, false);
+    this.#advanceWithoutEvents(batch.revision, undefined, false);
     this.#onCompacted(batch.compactRevision);
   }
 
-  /** Marks a gap in the feed: events up to `revision` exist but were not received. */
+  /** Records a gap in the event feed: the events up to `revision` exist, but were not received. */
   skipTo(revision: Revision): void {
-    this.#skip(revision, undefined);
+    this.#advanceWithoutEvents(revision, undefined);
   }
 
   /**
-   * Advances the hub to `revision` without events. The watchers that may have missed some become unsynced.
+   * Advances the hub to `revision` without the events in between. Watchers that may have missed events become unsynced.
    *
-   * @param changed The prefixes of the changed keys. `undefined`: any key may have changed.
+   * @param changedPrefixes The prefixes of the changed keys, or `undefined` if any key may have changed.
    */
-  #skip(revision: Revision, changed: KeyPrefixes | undefined, wasSynced = true): void {
+  #advanceWithoutEvents(revision: Revision, changedPrefixes: KeyPrefixes | undefined, wasSynced = true): void {
     if (revision <= this.revision) return;
-    const firstMissing = (this.revision + 1) as Revision;
+    const firstMissingRevision = (this.revision + 1) as Revision;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
         // A watcher that starts after the gap misses nothing.
         if (!watcher.synced || watcher.next > revision) continue;
-        if (changed !== undefined && !watcher.ranges.some((range) => changed.overlaps(range))) continue;
+        if (changedPrefixes !== undefined && !watcher.ranges.some((range) => changedPrefixes.overlaps(range))) continue;
         watcher.wasSynced = wasSynced;
-        this.#desync(watcher, firstMissing);
+        this.#markUnsynced(watcher, firstMissingRevision);
       }
     }
     const oldRevision = this.revision;
-    this.#window.restart(revision);
-    this.#wakeWaiting(oldRevision);
+    this.#eventWindow.restart(revision);
+    this.#wakeWaitingWatchers(oldRevision);
   }
 
   /** Called when the feed reports that everything before `revision` was compacted. */
@@ -362,130 +336,118 @@ export class WatchHub {
     this.#onCompacted(revision);
   }
 
-  /**
-   * Returns the revision from which a node should retain its history, even if it is compacted. Only
-   * compactions move it, so the owner rarely has to notify the node.
-   */
+  /** Returns the revision from which the raft node should retain history for this hub, despite any compaction. The result changes only after a compaction, so the hub's owner rarely has to notify the raft node. */
   retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
-    if (this.#passedCompaction === compactRevision) return compactRevision;
-    if (this.revision + 1 < compactRevision) return this.#passedCompaction;
-    for (const { unsynced } of this.#lagging)
+    if (this.#passedCompactRevision === compactRevision) return compactRevision;
+    if (this.revision + 1 < compactRevision) return this.#passedCompactRevision;
+    for (const { unsynced } of this.#laggingStreams)
       for (const { wasSynced, next } of unsynced)
-        if (wasSynced && next < compactRevision) return this.#passedCompaction;
+        if (wasSynced && next < compactRevision) return this.#passedCompactRevision;
     this.#graceTicks = 0;
-    return (this.#passedCompaction = compactRevision);
+    return (this.#passedCompactRevision = compactRevision);
   }
 
-  /**
-   * Counts down the grace period; call it once a second. Without that limit, one subscriber that doesn't read
-   * would delay every later physical compaction.
-   */
+  /** Counts down the grace period during which compacted history is retained for lagging watchers. Call this method once a second. Without the time limit, one subscriber that doesn't read would delay every later physical compaction. */
   tick(): void {
     if (this.retainFromRevision() === this.#compactRevision) return;
     this.#graceTicks += 1;
     if (this.#graceTicks < GRACE_TICKS) return;
-    for (const { unsynced } of this.#lagging) for (const watcher of unsynced) watcher.wasSynced = false;
+    for (const { unsynced } of this.#laggingStreams) for (const watcher of unsynced) watcher.wasSynced = false;
     this.#catchUpAll();
   }
 
-  /** Returns the history that the owner should read next, if a watcher needs some. */
+  /** Returns the query for past events that the hub's owner should send to a raft node next, or `undefined` if no watcher needs any. */
   nextHistoryQuery(): HistoryQuery | undefined {
     this.#catchUp();
-    if (this.#lagging.size === 0) return undefined;
-    const waiting = [...this.#servableWatchers(this.#lagging)].filter(
+    if (this.#laggingStreams.size === 0) return undefined;
+    const waitingWatchers = [...this.#servableWatchers(this.#laggingStreams)].filter(
       (watcher) => !this.#isInWindow(watcher) && (watcher.stream.partialWatcher ?? watcher) === watcher,
     );
-    const chosen = this.#historyScheduler.choose(waiting);
-    if (chosen === undefined) return undefined;
-    const from = { main: chosen.next, sub: chosen.sub };
-    const watchersAtStart = waiting.filter(({ next, sub }) => next === from.main && sub === from.sub);
+    const chosenWatcher = this.#historyScheduler.choose(waitingWatchers);
+    if (chosenWatcher === undefined) return undefined;
+    const from = { main: chosenWatcher.next, sub: chosenWatcher.sub };
+    const watchersAtStart = waitingWatchers.filter(({ next, sub }) => next === from.main && sub === from.sub);
     const withPrevious = watchersAtStart.some(({ spec }) => spec.prevKv);
     const wasSynced = watchersAtStart.some((watcher) => watcher.wasSynced);
-    // The end of the chunk isn't known yet, so it may reach every watcher after its start.
+    // It isn't known yet where the history chunk will end. So the query includes the keys of every watcher at or after the chunk's start.
     const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
-    const ranges = rangesToRead(waiting.filter((watcher) => isServedBy(widestChunk, watcher)));
-    const roomBytes = chosen.stream.queue.freeBytes;
+    const ranges = rangesToRead(waitingWatchers.filter((watcher) => isServedBy(widestChunk, watcher)));
+    const roomBytes = chosenWatcher.stream.queue.freeBytes;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
-  /** Takes the response to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
+  /** Accepts the response to {@link nextHistoryQuery}, and serves every unsynced watcher whose position and keys the chunk covers. */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
     this.#historyScheduler.served(events.length + skipped);
     const isCovered = coveredBy(chunk.ranges);
-    const waiting: Watcher[] = [];
-    for (const watcher of this.#servableWatchers(this.#lagging)) {
+    const coveredWatchers: Watcher[] = [];
+    for (const watcher of this.#servableWatchers(this.#laggingStreams)) {
       if (this.#isCompacted(watcher)) continue;
-      if (isServedBy(chunk, watcher) && isCovered(watcher)) waiting.push(watcher);
+      if (isServedBy(chunk, watcher) && isCovered(watcher)) coveredWatchers.push(watcher);
     }
-    if (chunk.from.sub > 0 || next.sub > 0) this.#replayPart(waiting, events, next);
-    else this.#replay(waiting, events, next.main);
+    if (chunk.from.sub > 0 || next.sub > 0) this.#replayPart(coveredWatchers, events, next);
+    else this.#replay(coveredWatchers, events, next.main);
     this.#catchUpAll();
   }
 
   /** Called when history can't be read because everything before `compactRevision` was compacted. */
   historyCompacted(compactRevision: Revision, query: HistoryQuery): void {
     this.#historyScheduler.served(0);
-    // The node has not retained the events of these watchers.
-    for (const { unsynced } of query.wasSynced ? this.#lagging : [])
+    // The raft node has not retained the compacted events that these watchers need, so their grace period ends.
+    for (const { unsynced } of query.wasSynced ? this.#laggingStreams : [])
       for (const watcher of unsynced) if (watcher.next <= query.from.main) watcher.wasSynced = false;
     this.#onCompacted(compactRevision);
     this.#catchUpAll();
   }
 
-  /**
-   * Takes everything that can be delivered now, with one delivery for each stream. Large ones are taken until
-   * they reach `largeBytes`.
-   */
-  takeDeliveries(largeBytes = Infinity): WatchDelivery[] {
+  /** Takes everything that can be delivered now, as one delivery for each watch stream. Large deliveries are taken only until they add up to `largeBytesBudget`. */
+  takeDeliveries(largeBytesBudget = Infinity): WatchDelivery[] {
     this.#catchUp();
     this.#replayedEvents = 0;
-    return this.#pending.take(largeBytes).map((stream) => this.#delivery(stream));
+    return this.#deliveryScheduler.take(largeBytesBudget).map((stream) => this.#takeDelivery(stream));
   }
 
-  /**
-   * Returns a delivery with the stream's position, and with waiting items unless they are large. `undefined`:
-   * no such stream.
-   */
+  /** Returns a delivery that reports the watch stream's position. The delivery includes the queued items, unless they are large. Returns `undefined` if the stream doesn't exist. */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
-    // A newer position would let the subscriber skip the items that are still queued.
-    if (this.#pending.isLarge(stream))
+    // Repeats the position that was last reported. With a newer position, the subscriber could skip the items that are still queued.
+    if (this.#deliveryScheduler.isLarge(stream))
       return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.reportedPosition };
-    this.#pending.delete(stream);
-    return this.#delivery(stream);
+    this.#deliveryScheduler.delete(stream);
+    return this.#takeDelivery(stream);
   }
 
-  #delivery(stream: HubStream): WatchDelivery {
+  #takeDelivery(stream: HubStream): WatchDelivery {
     const items = stream.queue.take();
     const { commands } = stream;
     const { revision } = this;
-    const behind = Array.from(stream.unsynced, (watcher) => watcher.number);
-    stream.reportedPosition = { commands, revision, behind };
-    return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind };
+    const unsyncedWatcherNumbers = Array.from(stream.unsynced, (watcher) => watcher.number);
+    stream.reportedPosition = { commands, revision, behind: unsyncedWatcherNumbers };
+    return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind: unsyncedWatcherNumbers };
   }
 
   #execute(stream: HubStream, command: Exclude<WatchCommand, CreateCommand>): void {
     switch (command.kind) {
       case "cancel": {
         const watcher = stream.watchers.get(command.watcher);
-        if (watcher !== undefined) this.#remove(watcher);
+        if (watcher !== undefined) this.#removeWatcher(watcher);
         return;
       }
       case "progress":
-        return this.#progress(stream, command.watchers);
+        return this.#sendProgressNotification(stream, command.watchers);
       default:
         return assertNever(command);
     }
   }
 
   /** Creates one watcher for the ranges of all these commands. */
-  #create(stream: HubStream, merged: readonly CreateCommand[]): void {
-    const command = merged[0]!;
-    const specs = merged.map((create) => create.spec);
+  #createWatcher(stream: HubStream, createCommands: readonly CreateCommand[]): void {
+    const command = createCommands[0]!;
+    const specs = createCommands.map((create) => create.spec);
     const { spec, seen, nextSub } = command;
     const currentRevision = Math.max(this.revision, seen) as Revision;
     const next = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
@@ -494,44 +456,44 @@ export class WatchHub {
     for (const range of watcher.requestedRanges) this.#trackMemory(stream, estimateWatcherBytes(range));
     if (spec.prevKv) this.#prevKvWatchers.add(watcher);
     if (watcher.sub > 0) stream.partialWatcher = watcher;
-    const sub = nextSub === undefined ? {} : { nextSub };
-    this.#push(stream, {
+    const nextSubField = nextSub === undefined ? {} : { nextSub };
+    this.#queueItem(stream, {
       kind: "created",
       watcher: command.watcher,
       next,
-      ...sub,
+      ...nextSubField,
       revision: currentRevision,
     });
-    if (next > currentRevision) return this.#synced.addAll(watcher.ranges, watcher);
+    if (next > currentRevision) return this.#syncedWatchers.addAll(watcher.ranges, watcher);
     watcher.synced = false;
-    this.#highestSeen = Math.max(this.#highestSeen, seen) as Revision;
+    this.#highestSeenRevision = Math.max(this.#highestSeenRevision, seen) as Revision;
     this.#addUnsynced(watcher);
   }
 
-  #progress(stream: HubStream, numbers: readonly WatcherNumber[]): void {
+  #sendProgressNotification(stream: HubStream, requestedWatcherNumbers: readonly WatcherNumber[]): void {
     const watchers =
-      numbers.length === 0
+      requestedWatcherNumbers.length === 0
         ? [...stream.watchers.values()]
-        : numbers.flatMap((number) => stream.watchers.get(number) ?? []);
+        : requestedWatcherNumbers.flatMap((number) => stream.watchers.get(number) ?? []);
     const { revision } = this;
-    const upToDate = watchers.filter((watcher) => watcher.synced && watcher.next <= revision + 1);
-    const isComplete = numbers.length > 0 || upToDate.length === watchers.length;
-    if (upToDate.length === 0 || !isComplete) return;
-    const watcherNumbers = numbers.length === 0 ? [] : upToDate.map((watcher) => watcher.number);
-    this.#push(stream, { kind: "progress", revision, watchers: watcherNumbers });
+    const upToDateWatchers = watchers.filter((watcher) => watcher.synced && watcher.next <= revision + 1);
+    const mayReportProgress = requestedWatcherNumbers.length > 0 || upToDateWatchers.length === watchers.length;
+    if (upToDateWatchers.length === 0 || !mayReportProgress) return;
+    const watcherNumbers = requestedWatcherNumbers.length === 0 ? [] : upToDateWatchers.map((watcher) => watcher.number);
+    this.#queueItem(stream, { kind: "progress", revision, watchers: watcherNumbers });
   }
 
   /** Delivers one revision to the synced watchers. */
   #deliverLive(events: readonly WatchEvent[], from: number, to: number): void {
-    const first = events[from]!;
-    if (to - from === 1) return this.#deliverEvent(first);
-    const matches = new Map<Watcher, Uint8Array[]>();
+    const firstEvent = events[from]!;
+    if (to - from === 1) return this.#deliverEvent(firstEvent);
+    const matchedEventsByWatcher = new Map<Watcher, Uint8Array[]>();
     const watchersToGroup: Watcher[] = [];
-    for (let index = from; index < to; index += 1) this.#match(events[index]!, matches, watchersToGroup);
+    for (let index = from; index < to; index += 1) this.#match(events[index]!, matchedEventsByWatcher, watchersToGroup);
     if (watchersToGroup.length > 0) this.#deliverShared(watchersToGroup, events.slice(from, to));
-    for (const [watcher, matched] of matches) {
-      if (watcher.stream.queue.isFull) this.#desync(watcher, first.main);
-      else this.#pushEvents(watcher.stream, [watcher.number], first.main, matched);
+    for (const [watcher, matchedEvents] of matchedEventsByWatcher) {
+      if (watcher.stream.queue.isFull) this.#markUnsynced(watcher, firstEvent.main);
+      else this.#pushEvents(watcher.stream, [watcher.number], firstEvent.main, matchedEvents);
     }
   }
 
@@ -540,11 +502,11 @@ export class WatchHub {
    */
   #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
     const { main } = events[0]!;
-    const desync = (group: ReplayGroup): void =>
-      group.watchers.forEach((watcher) => this.#desync(watcher, main));
+    const markGroupUnsynced = (group: ReplayGroup): void =>
+      group.watchers.forEach((watcher) => this.#markUnsynced(watcher, main));
     const send = (group: ReplayGroup, part: ReplayPart): boolean => {
       const { stream } = group.first;
-      if (stream.queue.isFull) desync(group);
+      if (stream.queue.isFull) markGroupUnsynced(group);
       else
         this.#pushEvents(
           stream,
@@ -554,29 +516,29 @@ export class WatchHub {
         );
       return true;
     };
-    // Equal positions put them in one group, whenever they started.
+    // `replay` groups watchers by position. Advancing all watchers to this revision lets them share a group, regardless of their start revisions.
     for (const watcher of watchers) watcher.advance(main);
-    replay(watchers, events, Number.POSITIVE_INFINITY, send, desync);
+    replay(watchers, events, Number.POSITIVE_INFINITY, send, markGroupUnsynced);
   }
 
   #deliverEvent(event: WatchEvent): void {
-    const matched = new MatchedWatchers(event);
-    this.#synced.visit(event.key, matched.add);
-    for (const { stream, watchers, events } of matched.groups())
+    const matchedWatchers = new MatchedWatchers(event);
+    this.#syncedWatchers.visit(event.key, matchedWatchers.add);
+    for (const { stream, watchers, events } of matchedWatchers.groups())
       this.#pushEvents(stream, watchers, event.main, events);
-    for (const watcher of matched.blocked) this.#desync(watcher, event.main);
+    for (const watcher of matchedWatchers.blocked) this.#markUnsynced(watcher, event.main);
   }
 
-  #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>, watchersToGroup: Watcher[]): void {
-    this.#synced.visit(event.key, (watcher) => {
+  #match(event: WatchEvent, matchedEventsByWatcher: Map<Watcher, Uint8Array[]>, watchersToGroup: Watcher[]): void {
+    this.#syncedWatchers.visit(event.key, (watcher) => {
       if (watcher.lastMatchedRevision === event.main || !watcher.wants(event)) return;
-      if (watcher.stream.watchers.size > GROUPING_THRESHOLD) {
+      if (watcher.stream.watchers.size > WATCHER_GROUPING_THRESHOLD) {
         watcher.lastMatchedRevision = event.main;
         return void watchersToGroup.push(watcher);
       }
-      const matched = matches.get(watcher);
-      if (matched === undefined) matches.set(watcher, [watcher.encodedEvent(event)]);
-      else matched.push(watcher.encodedEvent(event));
+      const matchedEvents = matchedEventsByWatcher.get(watcher);
+      if (matchedEvents === undefined) matchedEventsByWatcher.set(watcher, [watcher.encodedEvent(event)]);
+      else matchedEvents.push(watcher.encodedEvent(event));
     });
   }
 
@@ -586,42 +548,39 @@ export class WatchHub {
     revision: Revision,
     events: readonly Uint8Array[],
   ): void {
-    this.#push(stream, { kind: "events", watchers, revision, next: (revision + 1) as Revision, events });
+    this.#queueItem(stream, { kind: "events", watchers, revision, next: (revision + 1) as Revision, events });
   }
 
-  /** Ends watchers whose next revision was compacted, and serves watchers from the window. */
+  /** Ends the watchers whose next revision was compacted, and serves other unsynced watchers from the cache of recent events. */
   #catchUp(): void {
-    if (this.#catchUpDue.size === 0 && this.#replayDue.size === 0) return;
-    for (const stream of this.#catchUpDue) {
-      this.#replayDue.add(stream);
+    if (this.#streamsToCatchUp.size === 0 && this.#streamsToReplay.size === 0) return;
+    for (const stream of this.#streamsToCatchUp) {
+      this.#streamsToReplay.add(stream);
       for (const watcher of stream.unsynced) if (this.#isCompacted(watcher)) this.#endCompacted(watcher);
     }
-    this.#catchUpDue.clear();
+    this.#streamsToCatchUp.clear();
     const { replayEventsMax = Number.POSITIVE_INFINITY } = this.options;
-    while (this.#replayDue.size > 0 && this.#replayedEvents < replayEventsMax)
+    while (this.#streamsToReplay.size > 0 && this.#replayedEvents < replayEventsMax)
       this.#replayWindow(replayEventsMax);
   }
 
-  /**
-   * Replays a part of the window for the client that the scheduler picks, and for all other watchers whose
-   * position is in that part.
-   */
+  /** Replays a stretch of the cached events. The stretch starts at the position of the watcher that the scheduler picks, and also serves all other watchers whose position lies within the stretch. */
   #replayWindow(eventsMax: number): void {
-    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((watcher) =>
+    const waitingWatchers = [...this.#servableWatchers(this.#streamsToReplay)].filter((watcher) =>
       this.#isInWindow(watcher),
     );
-    this.#replayDue.clear();
-    const from = this.#windowScheduler.choose(waiting)?.next;
+    this.#streamsToReplay.clear();
+    const from = this.#windowScheduler.choose(waitingWatchers)?.next;
     if (from === undefined) return;
-    const { events, next } = this.#window.readFrom(from, this.#compactRevision, eventsMax);
-    const served = waiting.filter(
+    const { events, next } = this.#eventWindow.readFrom(from, this.#compactRevision, eventsMax);
+    const servedWatchers = waitingWatchers.filter(
       (watcher) => watcher.next >= from && (watcher.next < next || next > this.revision),
     );
-    this.#replay(served, events, next);
+    this.#replay(servedWatchers, events, next);
     this.#windowScheduler.served(events.length);
-    this.#replayedEvents += events.length + waiting.length;
-    for (const { synced, stream } of waiting)
-      if (!synced && !stream.queue.isFull) this.#replayDue.add(stream);
+    this.#replayedEvents += events.length + waitingWatchers.length;
+    for (const { synced, stream } of waitingWatchers)
+      if (!synced && !stream.queue.isFull) this.#streamsToReplay.add(stream);
   }
 
   /**
@@ -632,36 +591,35 @@ export class WatchHub {
    */
   #replay(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: Revision): void {
     const { itemBytesMax } = this.options;
-    const served = replay(
+    const servedGroups = replay(
       watchers,
       events,
       itemBytesMax,
       (group, part, isLast) => this.#sendPart(group, part, isLast ? ((next - 1) as Revision) : part.last),
       postpone,
     );
-    for (const { watchers: upToDate } of served) {
-      for (const watcher of upToDate) {
+    for (const { watchers: servedWatchers } of servedGroups) {
+      for (const watcher of servedWatchers) {
         watcher.advance(next);
-        if (watcher.next > this.revision) this.#sync(watcher);
+        if (watcher.next > this.revision) this.#markSynced(watcher);
       }
     }
   }
 
-  /** Like `#replay`, for a part of one revision. More events of it may follow from `next` on. */
+  /** Like `#replay`, but for one part of a large revision. More events of that revision may follow from the position `next` on. */
   #replayPart(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: EventPosition): void {
     const { itemBytesMax } = this.options;
-    const served = replay(watchers, events, itemBytesMax, (group, part) =>
+    const servedGroups = replay(watchers, events, itemBytesMax, (group, part) =>
       this.#sendRevisionPart(group, part.events, next),
     );
-    for (const group of served) {
-      // The last part has no event for this watcher, but it got earlier parts, so it must learn that the
-      // revision is complete.
-      const isIncomplete = group.first.stream.partialWatcher === group.first;
-      if (isIncomplete && next.sub === 0 && !this.#sendRevisionPart(group, [], next)) continue;
+    for (const group of servedGroups) {
+      // The revision's last part may have no event for this watcher. If the watcher got earlier parts, it is sent an empty part, so that it learns that the revision is complete.
+      const hasIncompleteRevision = group.first.stream.partialWatcher === group.first;
+      if (hasIncompleteRevision && next.sub === 0 && !this.#sendRevisionPart(group, [], next)) continue;
       for (const watcher of group.watchers) {
-        if (watcher.stream.watchers.get(watcher.number) !== watcher) continue; // it has ended
+        if (watcher.stream.watchers.get(watcher.number) !== watcher) continue; // the watcher has ended
         watcher.advanceTo(next);
-        if (watcher.next > this.revision && next.sub === 0) this.#sync(watcher);
+        if (watcher.next > this.revision && next.sub === 0) this.#markSynced(watcher);
       }
     }
   }
@@ -677,7 +635,7 @@ export class WatchHub {
     if (sub > 0) {
       if (stream.partialWatcher !== undefined && stream.partialWatcher !== first) return false;
       stream.partialWatcher = first;
-      watchers.length = 1; // the others are served later
+      watchers.length = 1; // only one watcher gets parts at a time; the others are served later
     } else if (stream.partialWatcher === first) stream.partialWatcher = undefined;
     const item = {
       kind: "events",
@@ -687,17 +645,17 @@ export class WatchHub {
       ...(sub > 0 ? { nextSub: sub } : {}),
       events,
     } as const;
-    for (const joined of stream.joiner?.join(item) ?? [item]) {
-      this.#push(stream, joined);
-      if (joined.kind === "compacted") this.#remove(stream.watchers.get(joined.watcher)!);
+    for (const outgoingItem of stream.joiner?.join(item) ?? [item]) {
+      this.#queueItem(stream, outgoingItem);
+      if (outgoingItem.kind === "compacted") this.#removeWatcher(stream.watchers.get(outgoingItem.watcher)!);
     }
     return true;
   }
 
   /**
-   * Queues a part for a group, or postpones it if the stream is full.
+   * Queues a batch of past events for a group of watchers. If the watch stream's queue is full, postpones the batch and returns false.
    *
-   * @param revision With this part, the group has all its events up to this revision.
+   * @param revision After this batch, the group has been sent all its events up to this revision.
    */
   #sendPart(group: ReplayGroup, part: ReplayPart, revision: Revision): boolean {
     const {
@@ -708,7 +666,7 @@ export class WatchHub {
       postpone(group, part);
       return false;
     }
-    this.#push(stream, {
+    this.#queueItem(stream, {
       kind: "events",
       watchers: watchers.map(({ number }) => number),
       revision,
@@ -723,24 +681,24 @@ export class WatchHub {
     this.#compactRevision = compactRevision;
     const needsCompactedEvents = ({ unsynced }: HubStream): boolean =>
       [...unsynced].some(({ wasSynced }) => wasSynced);
-    if (![...this.#lagging].some(needsCompactedEvents)) this.#window.dropBefore(compactRevision);
+    if (![...this.#laggingStreams].some(needsCompactedEvents)) this.#eventWindow.dropBefore(compactRevision);
     this.#catchUpAll();
   }
 
   #catchUpAll(): void {
-    for (const stream of this.#lagging) this.#catchUpDue.add(stream);
+    for (const stream of this.#laggingStreams) this.#streamsToCatchUp.add(stream);
   }
 
   /**
-   * Serves watchers that wait for the feed to reach the revision their subscriber had seen.
+   * Schedules a catch-up if watchers may be waiting for the event feed to reach a revision that their subscriber had already seen.
    *
-   * @param oldRevision The feed's old revision.
+   * @param oldRevision The hub's revision before the feed advanced.
    */
-  #wakeWaiting(oldRevision: Revision): void {
-    if (this.#highestSeen > oldRevision) this.#catchUpAll();
+  #wakeWaitingWatchers(oldRevision: Revision): void {
+    if (this.#highestSeenRevision > oldRevision) this.#catchUpAll();
   }
 
-  /** Yields the unsynced watchers whose stream isn't full and whose `seen` revision the feed has reached. */
+  /** Yields the unsynced watchers that can be served now: their stream's queue has space, and the event feed has reached the revision that their subscriber had seen. */
   *#servableWatchers(streams: Iterable<HubStream>): Iterable<Watcher> {
     const { revision } = this;
     for (const { queue, unsynced } of streams) {
@@ -749,12 +707,9 @@ export class WatchHub {
     }
   }
 
-  /**
-   * Whether the window can serve the watcher. It can't if the watcher is in the middle of a revision, because
-   * the window is read in complete revisions.
-   */
+  /** True if the watcher can be served from the cache of recent events. The cache is read in complete revisions, so it can't serve a watcher that is in the middle of a revision. */
   #isInWindow({ next, sub, spec }: Watcher): boolean {
-    return next >= this.#window.start && sub === 0 && (!spec.prevKv || next >= this.#previousFrom);
+    return next >= this.#eventWindow.start && sub === 0 && (!spec.prevKv || next >= this.#prevKvAvailableFrom);
   }
 
   #isCompacted(watcher: Watcher): boolean {
@@ -762,17 +717,17 @@ export class WatchHub {
   }
 
   #endCompacted(watcher: Watcher): void {
-    this.#remove(watcher);
-    this.#push(watcher.stream, {
+    this.#removeWatcher(watcher);
+    this.#queueItem(watcher.stream, {
       kind: "compacted",
       watcher: watcher.number,
       compactRevision: this.#compactRevision,
     });
   }
 
-  #desync(watcher: Watcher, next: Revision): void {
+  #markUnsynced(watcher: Watcher, next: Revision): void {
     invariant(watcher.synced, "only a synced watcher becomes unsynced");
-    this.#synced.deleteAll(watcher.ranges, watcher);
+    this.#syncedWatchers.deleteAll(watcher.ranges, watcher);
     watcher.synced = false;
     watcher.advance(next);
     this.#addUnsynced(watcher);
@@ -781,29 +736,29 @@ export class WatchHub {
   #addUnsynced(watcher: Watcher): void {
     const { stream } = watcher;
     stream.unsynced.add(watcher);
-    this.#lagging.add(stream);
-    this.#catchUpDue.add(stream);
+    this.#laggingStreams.add(stream);
+    this.#streamsToCatchUp.add(stream);
   }
 
-  #sync(watcher: Watcher): void {
+  #markSynced(watcher: Watcher): void {
     invariant(watcher.next > this.revision, "a watcher is synced only when it has been sent every event");
     this.#removeUnsynced(watcher);
     watcher.synced = true;
     watcher.wasSynced = false;
-    this.#synced.addAll(watcher.ranges, watcher);
+    this.#syncedWatchers.addAll(watcher.ranges, watcher);
   }
 
   #removeUnsynced(watcher: Watcher): void {
     const { stream } = watcher;
     stream.unsynced.delete(watcher);
     if (stream.unsynced.size > 0) return;
-    this.#lagging.delete(stream);
-    this.#catchUpDue.delete(stream);
-    this.#replayDue.delete(stream);
+    this.#laggingStreams.delete(stream);
+    this.#streamsToCatchUp.delete(stream);
+    this.#streamsToReplay.delete(stream);
   }
 
-  #remove(watcher: Watcher): void {
-    if (watcher.synced) this.#synced.deleteAll(watcher.ranges, watcher);
+  #removeWatcher(watcher: Watcher): void {
+    if (watcher.synced) this.#syncedWatchers.deleteAll(watcher.ranges, watcher);
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
     if (stream.watchers.delete(number))
@@ -818,24 +773,24 @@ export class WatchHub {
     this.memory?.charge(stream.flow, bytes);
   }
 
-  #push(stream: HubStream, item: WatchDelivery["items"][number]): void {
+  #queueItem(stream: HubStream, item: WatchDelivery["items"][number]): void {
     stream.queue.push(item);
-    this.#pending.add(stream);
+    this.#deliveryScheduler.add(stream);
   }
 }
 
-/** Postpones a part: its watchers are served again later, from its first revision on. */
+/** Postpones a batch of past events: the group's watchers are served again later, starting at the batch's first revision. */
 function postpone({ watchers }: ReplayGroup, part: ReplayPart): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 
-/** Whether the chunk has the watcher's position and the fields that it needs. */
+/** True if the history chunk contains the watcher's position, and includes previous key-values if the watcher needs them. */
 function isServedBy(
   { from, next, withPrevious }: Pick<HistoryChunk, "from" | "next" | "withPrevious">,
   watcher: Watcher,
 ): boolean {
   if (watcher.spec.prevKv && !withPrevious) return false;
   if (watcher.sub > 0 || from.sub > 0) return watcher.next === from.main && watcher.sub === from.sub;
-  const last = next.sub > 0 ? next.main : next.main - 1;
-  return watcher.next >= from.main && watcher.next <= last;
+  const lastRevision = next.sub > 0 ? next.main : next.main - 1;
+  return watcher.next >= from.main && watcher.next <= lastRevision;
 }

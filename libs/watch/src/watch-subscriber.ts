@@ -20,15 +20,12 @@ export type ReceiveResult =
        */
       readonly delivery: number;
     }
-  /** The delivery was repeated or belongs to another stream. */
+  /** The delivery is a duplicate, or belongs to another watch stream. */
   | { readonly kind: "ignored" }
-  /** A delivery was lost. The owner must open a new stream. */
+  /** An earlier delivery was lost. The subscriber's owner must open a new watch stream. */
   | { readonly kind: "broken" };
 
-/**
- * A message from the subscriber to the fan-out: its acknowledgement, and the commands that aren't confirmed
- * yet.
- */
+/** A message from the subscriber to the fan-out. The message acknowledges deliveries, and repeats the commands that the fan-out has not confirmed yet. */
 export interface SubscriberControl {
   readonly ack: number;
   readonly firstCommand: number;
@@ -53,12 +50,12 @@ interface WatcherState {
    * start revision.
    */
   next: Revision;
-  /** Events of `next` before this sub revision were received. */
+  /** Within the revision `next`, the events before this sub revision have been received. */
   nextSub: number;
   readonly clientSeen: SeenRevision;
   /** Whether the fan-out has confirmed the watcher's creation on the current stream. */
   confirmed: boolean;
-  /** Whether the consumer got the "created" item. */
+  /** Whether the "created" notification has been passed on to the consumer of the watch. */
   announced: boolean;
 }
 
@@ -74,15 +71,15 @@ interface Position {
  */
 export class WatchSubscriber {
   readonly #watchers = new Map<WatcherNumber, WatcherState>();
-  #lastNumber = 0;
+  #lastWatcherNumber = 0;
   #stream: StreamId | undefined;
   #source: SourceId | undefined;
   #receivedSequence = 0;
   #consumedSequence = 0;
   /** The number of deliveries on earlier streams. */
-  #earlierDeliveries = 0;
-  #commands: WatchCommand[] = [];
-  #firstCommand = 1;
+  #earlierStreamsDeliveryCount = 0;
+  #unconfirmedCommands: WatchCommand[] = [];
+  #firstUnconfirmedCommandNumber = 1;
   #position: Position = { revision: 0 as Revision, behind: new Set() };
   #highestRevision = 0 as Revision;
 
@@ -106,7 +103,7 @@ export class WatchSubscriber {
   }
 
   get hasUnsentCommands(): boolean {
-    return this.#commands.length > 0;
+    return this.#unconfirmedCommands.length > 0;
   }
 
   /**
@@ -118,17 +115,17 @@ export class WatchSubscriber {
    * @param clientSeen The newest state that the client has seen elsewhere.
    */
   create(spec: WatcherSpec, next: Revision, clientSeen = NOTHING_SEEN): WatcherNumber {
-    this.#lastNumber += 1;
-    const watcher = this.#lastNumber as WatcherNumber;
+    this.#lastWatcherNumber += 1;
+    const watcher = this.#lastWatcherNumber as WatcherNumber;
     const state = { spec, next, nextSub: 0, clientSeen, confirmed: false, announced: false };
     this.#watchers.set(watcher, state);
-    if (this.#stream !== undefined) this.#commands.push(this.#toCreateCommand(watcher, state));
+    if (this.#stream !== undefined) this.#unconfirmedCommands.push(this.#toCreateCommand(watcher, state));
     return watcher;
   }
 
   cancel(watcher: WatcherNumber): void {
     if (this.#watchers.delete(watcher) && this.#stream !== undefined)
-      this.#commands.push({ kind: "cancel", watcher });
+      this.#unconfirmedCommands.push({ kind: "cancel", watcher });
   }
 
   /**
@@ -136,39 +133,39 @@ export class WatchSubscriber {
    * stream breaks.
    */
   progress(watchers: readonly WatcherNumber[]): void {
-    if (this.#stream !== undefined) this.#commands.push({ kind: "progress", watchers });
+    if (this.#stream !== undefined) this.#unconfirmedCommands.push({ kind: "progress", watchers });
   }
 
   /**
-   * Starts a new stream.
+   * Switches to a new watch stream.
    *
-   * @returns Its first commands.
+   * @returns The commands that create all existing watchers on the new stream.
    */
   begin(stream: StreamId): readonly WatchCommand[] {
     this.#applyPosition();
     this.#alignMergedWatchers();
     this.#stream = stream;
     this.#source = undefined;
-    this.#earlierDeliveries += this.#receivedSequence;
+    this.#earlierStreamsDeliveryCount += this.#receivedSequence;
     this.#receivedSequence = 0;
     this.#consumedSequence = 0;
-    this.#firstCommand = 1;
+    this.#firstUnconfirmedCommandNumber = 1;
     this.#position = { revision: 0 as Revision, behind: new Set() };
-    this.#commands = Array.from(this.#watchers, ([number, state]) => {
+    this.#unconfirmedCommands = Array.from(this.#watchers, ([number, state]) => {
       state.confirmed = false;
       return this.#toCreateCommand(number, state);
     });
-    return this.#commands;
+    return this.#unconfirmedCommands;
   }
 
-  /** True if the source still has past events to send to this watcher. */
+  /** True if the fan-out still has past events to send to this watcher. */
   isBehind(watcher: WatcherNumber): boolean {
     return this.#position.behind.has(watcher);
   }
 
-  /** Returns the next message to the source. It repeats each command until a delivery confirms it. */
+  /** Returns the next control message for the fan-out. Each command is repeated until a delivery confirms it. */
   control(): SubscriberControl {
-    return { ack: this.#consumedSequence, firstCommand: this.#firstCommand, commands: [...this.#commands] };
+    return { ack: this.#consumedSequence, firstCommand: this.#firstUnconfirmedCommandNumber, commands: [...this.#unconfirmedCommands] };
   }
 
   /**
@@ -178,7 +175,7 @@ export class WatchSubscriber {
    *   acknowledged.
    */
   consumed(delivery: number): boolean {
-    const sequence = delivery - this.#earlierDeliveries;
+    const sequence = delivery - this.#earlierStreamsDeliveryCount;
     if (sequence <= this.#consumedSequence) return false;
     this.#consumedSequence = sequence;
     return true;
@@ -198,18 +195,17 @@ export class WatchSubscriber {
   receive(source: SourceId, delivery: WatchDelivery): ReceiveResult {
     if (!this.bind(source, delivery.stream)) return { kind: "ignored" };
     const { items, sequence } = delivery;
-    const expected = items.length > 0 ? this.#receivedSequence + 1 : this.#receivedSequence;
-    if (sequence < expected) return { kind: "ignored" };
-    if (sequence > expected) return { kind: "broken" };
+    const expectedSequence = items.length > 0 ? this.#receivedSequence + 1 : this.#receivedSequence;
+    if (sequence < expectedSequence) return { kind: "ignored" };
+    if (sequence > expectedSequence) return { kind: "broken" };
 
     this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // The last position must be applied before the items, because it doesn't cover the watchers that this
-    // delivery creates.
+    // The previous delivery's position must be written into the watchers before the items are processed, because that position doesn't hold for the watchers that this delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
-    const forConsumer = items.flatMap((item) => this.#processItem(item));
+    const itemsForConsumer = items.flatMap((item) => this.#processItem(item));
     this.#updatePosition(delivery);
-    return { kind: "items", items: forConsumer, delivery: this.#earlierDeliveries + sequence };
+    return { kind: "items", items: itemsForConsumer, delivery: this.#earlierStreamsDeliveryCount + sequence };
   }
 
   /** Updates the watchers' state for one item, and returns the items that the consumer gets. */
@@ -217,7 +213,7 @@ export class WatchSubscriber {
     if (item.kind === "progress") return [item];
     if (item.kind === "events") return this.#processEvents(item);
     const state = this.#watchers.get(item.watcher);
-    if (state === undefined) return []; // it was cancelled
+    if (state === undefined) return []; // the watcher was cancelled
     switch (item.kind) {
       case "created": {
         if (state.next === 0) {
@@ -229,8 +225,7 @@ export class WatchSubscriber {
         state.announced = true;
         const { compactRevision } = state.clientSeen;
         if (state.next >= compactRevision) return [item];
-        // The source doesn't know of the compaction yet and would still send events that the client knows to
-        // be compacted.
+        // The client knows that the start revision is compacted. The fan-out doesn't know of that compaction yet and would still send the events, so the watcher is ended here.
         this.cancel(item.watcher);
         return [item, { kind: "compacted", watcher: item.watcher, compactRevision }];
       }
@@ -261,9 +256,7 @@ export class WatchSubscriber {
     this.#position = { revision, behind: new Set(behind) };
   }
 
-  /**
-   * Writes the position into each watcher. Doing this for every delivery would be slow with many watchers.
-   */
+  /** Advances the `next` revision of each synced watcher past the stream's last reported position. This is done lazily, because doing it for every delivery would be slow with many watchers. */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
     for (const [number, state] of this.#watchers) {
@@ -273,28 +266,24 @@ export class WatchSubscriber {
     }
   }
 
-  /**
-   * Gives merged watchers the position of the first of them, because the next fan-out merges only equal
-   * positions. The fan-out has created them all in one delivery, so a watcher without a "created" item of its
-   * own was merged.
-   */
+  /** Copies the position of the first watcher in each merged group to the other watchers of the group, because the next fan-out merges only watchers with equal positions. A fan-out confirms all watchers of a group in one delivery, so a watcher that got no "created" item of its own was merged. */
   #alignMergedWatchers(): void {
-    let first: WatcherState | undefined;
+    let firstOfMergedGroup: WatcherState | undefined;
     for (const state of this.#watchers.values()) {
-      if (state.confirmed) first = state;
-      else if (first !== undefined) {
-        state.next = first.next;
-        state.nextSub = first.nextSub;
+      if (state.confirmed) firstOfMergedGroup = state;
+      else if (firstOfMergedGroup !== undefined) {
+        state.next = firstOfMergedGroup.next;
+        state.nextSub = firstOfMergedGroup.nextSub;
       }
-      if (state.spec.mergeWithNext !== true) first = undefined;
+      if (state.spec.mergeWithNext !== true) firstOfMergedGroup = undefined;
     }
   }
 
-  #confirmCommands(commands: number): void {
-    const confirmedCount = commands - this.#firstCommand + 1;
+  #confirmCommands(lastConfirmedCommandNumber: number): void {
+    const confirmedCount = lastConfirmedCommandNumber - this.#firstUnconfirmedCommandNumber + 1;
     if (confirmedCount <= 0) return;
-    this.#commands = this.#commands.slice(confirmedCount);
-    this.#firstCommand = commands + 1;
+    this.#unconfirmedCommands = this.#unconfirmedCommands.slice(confirmedCount);
+    this.#firstUnconfirmedCommandNumber = lastConfirmedCommandNumber + 1;
   }
 
   #toCreateCommand(watcher: WatcherNumber, { spec, next, nextSub, clientSeen }: WatcherState): WatchCommand {

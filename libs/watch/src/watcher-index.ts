@@ -6,10 +6,10 @@ import type { PackedRange } from "./packed-range";
 export class WatcherIndex<T> {
   readonly #byKey = new Map<string, OneOrMore<T>>();
   readonly #ranges = new IntervalTree<T>();
-  #singleCount = 0;
+  #singleKeyWatcherCount = 0;
 
   get size(): number {
-    return this.#singleCount + this.#ranges.size;
+    return this.#singleKeyWatcherCount + this.#ranges.size;
   }
 
   add(range: PackedRange, value: T): void {
@@ -17,14 +17,14 @@ export class WatcherIndex<T> {
     const values = this.#byKey.get(range.from);
     if (has(values, value)) return;
     this.#byKey.set(range.from, addValue(values, value));
-    this.#singleCount += 1;
+    this.#singleKeyWatcherCount += 1;
   }
 
   delete(range: PackedRange, value: T): void {
     if (range.end !== undefined) return this.#ranges.delete(range, value);
     const values = this.#byKey.get(range.from);
     if (!has(values, value)) return;
-    this.#singleCount -= 1;
+    this.#singleKeyWatcherCount -= 1;
     if (removeValue(values!, value) === undefined) this.#byKey.delete(range.from);
   }
 

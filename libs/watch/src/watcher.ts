@@ -22,7 +22,7 @@ export function estimateWatcherBytes(range: KeyRange): number {
   return 512 + 3 * keyBytes;
 }
 
-/** The hub's state of one stream. */
+/** The `WatchHub`'s state for one watch stream, which carries the deliveries to one subscriber. */
 export class HubStream {
   readonly watchers = new Map<WatcherNumber, Watcher>();
   /** The watchers that have not been sent everything yet. */
@@ -33,11 +33,11 @@ export class HubStream {
    * parts meanwhile.
    */
   partialWatcher: Watcher | undefined;
-  /** Set if the subscriber accepts only complete revisions. */
+  /** Reassembles large revisions from their parts. Set only if the subscriber accepts only complete revisions. */
   readonly joiner: PartJoiner | undefined;
-  /** The number of the last command carried out. */
+  /** The sequence number of the subscriber's last command that has been executed. */
   commands = 0;
-  /** The memory of the stream and its watchers. */
+  /** The estimated memory use of the stream and its watchers. */
   bytes = 0;
   /** The position that the last delivery reported. */
   reportedPosition: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
@@ -45,7 +45,7 @@ export class HubStream {
     revision: 0 as Revision,
     behind: [],
   };
-  /** The flow as a string: equal for the streams of one flow, and never empty. */
+  /** `flow` (the client and its connection) serialized as a string, for use as a map key. The string is never empty. */
   readonly connection: string;
 
   constructor(
@@ -60,31 +60,24 @@ export class HubStream {
 }
 
 /**
- * One watcher of a stream.
+ * One watcher of a watch stream.
  *
- * While it is synced, it has been sent everything up to the hub's revision, and `next` is only a lower bound.
- * While it is unsynced, `next` is exactly the revision that it must be sent next. `next` never falls.
+ * A synced watcher has been sent everything up to the hub's revision, and its `next` is only a lower bound. For an unsynced watcher, `next` is exactly the revision that must be sent next. `next` never decreases.
  */
 export class Watcher {
   #next: Revision;
-  /**
-   * Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in
-   * parts.
-   */
+  /** Within the revision `next`, the events before this sub revision have been sent. The value is above 0 only while a large revision is being sent in parts. */
   #sub: number;
   synced = true;
-  /**
-   * True if the watcher is unsynced only because the feed had a gap, or a batch that was too large. A
-   * compaction then ends it only if no node has retained its events.
-   */
+  /** True if the watcher is unsynced only because the event feed had a gap, or a batch that was too large. A compaction ends such a watcher only if no raft node has retained the watcher's events. */
   wasSynced = false;
   /** The last revision with several events that this watcher has matched. */
   lastMatchedRevision = 0;
   #specText: string | undefined;
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
-  /** Only set for merged watchers, because each list takes memory. */
-  readonly #merged: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
+  /** The key ranges of a merged watcher. `undefined` for a watcher with a single range, which saves the memory of the two arrays. */
+  readonly #mergedRanges: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
 
@@ -100,8 +93,8 @@ export class Watcher {
     const spec = specs[0]!;
     const range = PackedRange.of(spec.range);
     this.spec = range === spec.range ? (spec as Watcher["spec"]) : { ...spec, range };
-    const requested = specs.length > 1 ? specs.map((each) => PackedRange.of(each.range)) : undefined;
-    this.#merged = requested && { requestedRanges: requested, ranges: withoutOverlaps(requested) };
+    const requestedRanges = specs.length > 1 ? specs.map((mergedSpec) => PackedRange.of(mergedSpec.range)) : undefined;
+    this.#mergedRanges = requestedRanges && { requestedRanges, ranges: withoutOverlaps(requestedRanges) };
     this.seen = seen;
     this.#next = next;
     this.#sub = sub;
@@ -109,15 +102,12 @@ export class Watcher {
 
   /** The ranges as the subscriber requested them: one, or those of all merged watchers. */
   get requestedRanges(): readonly PackedRange[] {
-    return this.#merged?.requestedRanges ?? [this.spec.range];
+    return this.#mergedRanges?.requestedRanges ?? [this.spec.range];
   }
 
-  /**
-   * The same keys in ranges that don't overlap. Overlaps would repeat events within one item, whose size no
-   * window limits.
-   */
+  /** The watched keys as disjoint ranges. Overlapping ranges would repeat events within one delivery item, and flow control doesn't limit the size of a single item. */
   get ranges(): readonly PackedRange[] {
-    return this.#merged?.ranges ?? [this.spec.range];
+    return this.#mergedRanges?.ranges ?? [this.spec.range];
   }
 
   get next(): Revision {
@@ -145,12 +135,12 @@ export class Watcher {
   }
 
   #describeSpec(): string {
-    if (this.ranges.length > 1) return `merged ${this.number}`; // it shares no items with other watchers
+    if (this.ranges.length > 1) return `merged ${this.number}`; // a merged watcher shares no items with other watchers
     const { prevKv, noPut, noDelete } = this.spec;
     return `${Number(prevKv)}${Number(noPut)}${Number(noDelete)} ${this.ranges[0]!.text}`;
   }
 
-  /** Whether the watcher gets `event`, whose key is in its range. */
+  /** True if `event` passes the watcher's filters and is not before the watcher's position. The caller has checked the key range. */
   wants(event: WatchEvent): boolean {
     return event.main >= this.#next && !(event.kind === "put" ? this.spec.noPut : this.spec.noDelete);
   }

@@ -45,25 +45,25 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
  * The overview is polled slowly even in a hidden tab, because the tab's title and icon show the cluster's
  * health.
  */
-const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
+const OVERVIEW_SOURCE = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {
-  const overview = useLive(OVERVIEW, []);
+  const overview = useLive(OVERVIEW_SOURCE, []);
   const needsLogin = useObservable(session.needsLogin);
   const outage = detectOutage(overview);
-  const healthyAt = useRef(0);
-  if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
-  const name = overview.value?.cluster ?? location.host;
+  const lastHealthyAt = useRef(0);
+  if (outage === undefined) lastHealthyAt.current = overview.currentAt ?? 0;
+  const clusterName = overview.value?.cluster ?? location.host;
   const condition: Condition = needsLogin
     ? { tone: "unknown", title: "Log in" }
     : describeCondition(overview);
-  useTabTitle(name, condition);
+  useTabTitle(clusterName, condition);
   return (
-    <OutageContext.Provider value={outage && { ...outage, since: healthyAt.current }}>
+    <OutageContext.Provider value={outage && { ...outage, since: lastHealthyAt.current }}>
       {needsLogin && <LoginView />}
       {/** The views stay mounted during a login, so that an unsaved edit survives an expired token. */}
       <div hidden={needsLogin}>
-        <Layout name={name} condition={condition} overview={overview} />
+        <Layout name={clusterName} condition={condition} overview={overview} />
       </div>
     </OutageContext.Provider>
   );
@@ -78,8 +78,8 @@ function Layout({
   readonly condition: Condition;
   readonly overview: Live<Overview>;
 }): VNode {
-  const view = choiceOrFirst(Object.keys(VIEWS), useRoute().view);
-  const [, View] = VIEWS[view]!;
+  const currentViewName = choiceOrFirst(Object.keys(VIEWS), useRoute().view);
+  const [, View] = VIEWS[currentViewName]!;
   const [isEditing, setEditing] = useState(false);
   const rights = useRightsSource();
   return (
@@ -93,7 +93,7 @@ function Layout({
         </h1>
         <nav>
           {Object.entries(VIEWS).map(([viewName, [title]]) => (
-            <a href={linkTo({ view: viewName })} aria-current={viewName === view && "page"}>
+            <a href={linkTo({ view: viewName })} aria-current={viewName === currentViewName && "page"}>
               {title}
             </a>
           ))}
@@ -122,7 +122,7 @@ function Layout({
   );
 }
 
-/** Wraps a view so that it waits for the script that decodes values. */
+/** Wraps a view so that it renders only after the lazily loaded value decoder script has arrived. */
 function withValueDecoder(Inner: View): View {
   return (props) => (
     <WithDecoder>
@@ -132,11 +132,11 @@ function withValueDecoder(Inner: View): View {
 }
 
 /** Shows the cluster's health in the title and the icon of the browser's tab. */
-function useTabTitle(name: string, { tone, title }: Condition): void {
+function useTabTitle(clusterName: string, { tone, title }: Condition): void {
   useEffect(() => {
-    document.title = `${title} · ${name} · Quorate`;
+    document.title = `${title} · ${clusterName} · Quorate`;
     document.querySelector<HTMLLinkElement>("link[rel=icon]")!.href = iconUrl(tone);
-  }, [name, tone, title]);
+  }, [clusterName, tone, title]);
 }
 
 function HealthBanner({ value, error, currentAt }: Live<Overview>): VNode {

@@ -13,14 +13,14 @@ export function describeCondition({ value, error }: Live<Overview>): Condition {
   if (error !== undefined) return { tone: "error", title: "No answer" };
   if (value === undefined) return { tone: "unknown", title: "Asking…" };
   const { state } = summarizeHealth(value);
-  const [worst] = findProblems(value);
+  const [worstProblem] = findProblems(value);
   if (state === "error") return { tone: "error", title: "Failing" };
-  const tone = worst?.state ?? state;
+  const tone = worstProblem?.state ?? state;
   if (state === "warning") return { tone, title: "At risk" };
-  return { tone, title: worst ? "Needs attention" : "Healthy" };
+  return { tone, title: worstProblem ? "Needs attention" : "Healthy" };
 }
 
-/** Returns the outage that the overview shows, if any. */
+/** Returns what the cluster overview shows to be unavailable (the gateway, a leader or watches), or `undefined` if there is no outage. */
 export function detectOutage({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
   if (error !== undefined) return { lacks: "gateway", error };
   if (value === undefined) return undefined;

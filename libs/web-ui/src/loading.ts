@@ -17,7 +17,7 @@ import { REQUIREMENTS, type Requirement, type Source } from "./gateway/source";
 import { ObservableValue, useObservable } from "./observable-value";
 
 export interface Live<T> {
-  /** The last value. It stays after an error. */
+  /** The last value that was loaded. The value is kept after an error. */
   readonly value?: T | undefined;
   /** Why there is no value, or why it is out of date. */
   readonly error?: Error | undefined;
@@ -25,10 +25,7 @@ export interface Live<T> {
   readonly currentAt?: number | undefined;
 }
 
-/**
- * What the overview shows to be unavailable. Sources that need it count as stale, and all sources restart
- * when an outage begins or ends.
- */
+/** A part of the cluster that the overview shows to be unavailable: the gateway, a leader, or watches. Data sources that need this part count as stale. All data sources restart when an outage begins or ends. */
 export interface Outage {
   readonly lacks: Requirement;
   readonly error: Error;
@@ -39,37 +36,37 @@ export interface Outage {
 export const OutageContext = createContext<Outage | undefined>(undefined);
 
 const BACK_OFF = { firstMs: 250, maxMs: 3000 };
-const HIDDEN_RETRY_MS = 15_000;
-/** A run that has worked for this long resets the back-off. */
-const STABLE_MS = 5000;
+const HIDDEN_TAB_RETRY_MS = 15_000;
+/** If a data source has worked for this long before it fails, its retry backoff is reset. */
+const BACKOFF_RESET_AFTER_MS = 5000;
 
-const reloads = new ObservableValue(0);
+const reloadCounter = new ObservableValue(0);
 
-/** Restarts all sources at once, such as after a write. */
+/** Restarts all data sources at once, for example after a write. */
 export function reloadAll(): void {
-  reloads.set(reloads.value + 1);
+  reloadCounter.set(reloadCounter.value + 1);
 }
 
 /**
- * Follows a source while the component is mounted.
+ * A hook that runs a data source while the component is mounted, and returns the source's latest value and error.
  *
- * @param inputs Everything that the source depends on. A change discards the value.
+ * @param inputs Everything that the source depends on. A change of an input discards the value.
  */
 export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<T> {
-  const anyOutage = useContext(OutageContext);
+  const clusterOutage = useContext(OutageContext);
   const outage =
-    anyOutage && REQUIREMENTS.indexOf(anyOutage.lacks) <= REQUIREMENTS.indexOf(source.needs)
-      ? anyOutage
+    clusterOutage && REQUIREMENTS.indexOf(clusterOutage.lacks) <= REQUIREMENTS.indexOf(source.needs)
+      ? clusterOutage
       : undefined;
-  const reload = useObservable(reloads);
+  const reloadCount = useObservable(reloadCounter);
   const needsLogin = useObservable(session.needsLogin);
   const state = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
   const [, setRendered] = useState<Live<T>>();
   useEffect(() => {
     const show = (live: Live<T>): void => {
-      const isSame = live.value === state.live.value && live.error === state.live.error;
+      const isUnchanged = live.value === state.live.value && live.error === state.live.error;
       state.live = live;
-      if (!isSame) setRendered(live);
+      if (!isUnchanged) setRendered(live);
     };
     if (outage !== undefined && state.live.error === undefined) {
       const { value, currentAt = 0 } = state.live;
@@ -84,7 +81,7 @@ export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<
     const abort = new AbortController();
     void runWithRetries(source, state.live, outage === undefined, show, abort.signal);
     return () => abort.abort();
-  }, [state, anyOutage?.lacks, reload, needsLogin]);
+  }, [state, clusterOutage?.lacks, reloadCount, needsLogin]);
   const { live } = state;
   return outage === undefined || isPermanentError(live.error) ? live : { ...live, error: outage.error };
 }
@@ -95,32 +92,31 @@ export function isPermanentError(error: Error | undefined): boolean {
 }
 
 /**
- * Runs a source, and restarts it with backoff after each failure.
+ * Runs a data source, and restarts it with backoff after each failure.
  *
- * @param isHealthy True if no outage affects the source. A watch that fails was then up to date until that
- *   moment.
+ * @param isHealthy True if no outage affects the source. If a watch then fails, its value counts as up to date until the moment of the failure.
  */
 async function runWithRetries<T>(
   source: Source<T>,
-  initial: Live<T>,
+  initialState: Live<T>,
   isHealthy: boolean,
   show: (live: Live<T>) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let live = initial;
+  let live = initialState;
   for (let failures = 1; !signal.aborted; failures += 1) {
-    let workedSince = Infinity;
+    let firstValueAt = Infinity;
     try {
       for await (const value of source.run(signal, live.value)) {
         if (signal.aborted) return;
-        workedSince = Math.min(workedSince, Date.now());
+        firstValueAt = Math.min(firstValueAt, Date.now());
         live = { value, currentAt: Date.now() };
         show(live);
       }
       return;
     } catch (thrown) {
       if (signal.aborted) return;
-      const wasWatching = source.needs === "watches" && isHealthy && workedSince < Infinity;
+      const wasWatching = source.needs === "watches" && isHealthy && firstValueAt < Infinity;
       live = {
         value: live.value,
         error: thrown as Error,
@@ -129,8 +125,8 @@ async function runWithRetries<T>(
       show(live);
     }
     if (isPermanentError(live.error)) return;
-    if (Date.now() - workedSince > STABLE_MS) failures = 1;
-    await pause(backOffMs(BACK_OFF, failures), HIDDEN_RETRY_MS, signal);
+    if (Date.now() - firstValueAt > BACKOFF_RESET_AFTER_MS) failures = 1;
+    await pause(backOffMs(BACK_OFF, failures), HIDDEN_TAB_RETRY_MS, signal);
   }
 }
 
@@ -143,15 +139,15 @@ export interface PollingOptions {
   readonly needs?: Exclude<Requirement, "watches">;
 }
 
-/** Returns a source that polls `load`. */
+/** Returns a data source that calls `load` once, or repeatedly if `everyMs` is set. */
 export function polled<T>(
-  load: (signal: AbortSignal, last: T | undefined) => Promise<T>,
+  load: (signal: AbortSignal, lastValue: T | undefined) => Promise<T>,
   { everyMs, hiddenEveryMs = Infinity, needs = "leader" }: PollingOptions,
 ): Source<T> {
   return {
     needs,
-    async *run(signal, last) {
-      for (let value = last; !signal.aborted;) {
+    async *run(signal, lastValue) {
+      for (let value = lastValue; !signal.aborted;) {
         value = await load(signal, value);
         yield value;
         if (everyMs === undefined) return;
@@ -161,7 +157,7 @@ export function polled<T>(
   };
 }
 
-/** Waits for `ms`, and in a hidden tab until it is shown again or `hiddenMs` have passed. */
+/** Waits for `ms`. If the browser tab is hidden after that, waits further until the tab is visible again or `hiddenMs` have passed. */
 async function pause(ms: number, hiddenMs: number, signal: AbortSignal): Promise<void> {
   await waitFor(ms, signal);
   if (document.hidden) await waitFor(hiddenMs, signal, "visibilitychange");
@@ -170,14 +166,14 @@ async function pause(ms: number, hiddenMs: number, signal: AbortSignal): Promise
 function waitFor(ms: number, signal: AbortSignal, event?: "visibilitychange"): Promise<void> {
   return new Promise((resolve) => {
     const cleanup = new AbortController();
-    const end = (): void => {
+    const stopWaiting = (): void => {
       clearTimeout(timer);
       cleanup.abort();
       resolve();
     };
-    const timer = ms === Infinity ? undefined : window.setTimeout(end, ms);
-    if (signal.aborted) return end();
-    signal.addEventListener("abort", end, { signal: cleanup.signal });
-    if (event !== undefined) document.addEventListener(event, end, { signal: cleanup.signal });
+    const timer = ms === Infinity ? undefined : window.setTimeout(stopWaiting, ms);
+    if (signal.aborted) return stopWaiting();
+    signal.addEventListener("abort", stopWaiting, { signal: cleanup.signal });
+    if (event !== undefined) document.addEventListener(event, stopWaiting, { signal: cleanup.signal });
   });
 }

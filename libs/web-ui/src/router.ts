@@ -1,5 +1,4 @@
-// The router. The URL's hash is the only store of what a view shows. Two things stay out of it on purpose, so
-// that a link can't turn them on: whether editing is allowed, and whether a Secret's data are shown.
+// The web UI's router. The URL's hash is the only place that stores what a view shows. Two settings are deliberately kept out of the URL, so that a link can't turn them on: whether editing is allowed, and whether a Kubernetes Secret's data are shown.
 import { ObservableValue, useObservable } from "./observable-value";
 import { linkTo, parseRoute, type ViewRoute } from "./values/view-route";
 
@@ -10,7 +9,7 @@ export function useRoute(): ViewRoute {
   return useObservable(currentRoute);
 }
 
-/** Navigates to a route. The back button returns to the current one. */
+/** Navigates to a route, and adds an entry to the browser's history. */
 export function goTo(route: ViewRoute): void {
   location.hash = linkTo(route);
   syncFromHash();

@@ -1,10 +1,7 @@
 /**
  * Keeps the objects of a witness in a directory that all voters share.
  *
- * An object is a directory with one empty file, whose name is its state. A claim renames the file `1.open` to
- * `1.claimed-ID-ID`. The file server does a rename atomically, and only one rename finds the file. A lock
- * file would be simpler, but its deletion would open the object again. Here, deleting anything in any order
- * only makes the object missing. The voters' notes are further files in the directory.
+ * An object is a subdirectory with one empty file, whose name is the object's state. To claim the object, a voter renames the file `1.open` to `1.claimed-ID-ID`. The file server renames atomically, so only one rename finds the file. A lock file would be simpler, but deleting the lock file would reopen the object. With this scheme, deleting anything in any order only makes the object missing. The voters' progress notes are further files in the subdirectory.
  */
 import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,18 +9,15 @@ import { hasErrorCode, hexId, parseHexId } from "@quorate/base";
 import { FileTooLargeError, readSmallFileAsync, syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
-const OPEN = `${WITNESS_FORMAT}.open`;
-const CLAIMED = new RegExp(`^${WITNESS_FORMAT}\\.claimed(?:-[0-9a-f]{1,16})+$`);
+const OPEN_FILE_NAME = `${WITNESS_FORMAT}.open`;
+const CLAIMED_FILE_PATTERN = new RegExp(`^${WITNESS_FORMAT}\\.claimed(?:-[0-9a-f]{1,16})+$`);
 
 export class DirectoryStore implements WitnessStore {
   /** The requests that wait for the running one to finish. */
-  readonly #waiting = new Set<() => void>();
+  readonly #waitingRequests = new Set<() => void>();
   #isBusy = false;
 
-  /**
-   * @param directory It is never created, because that would hide a mistyped path or a share that isn't
-   *   mounted.
-   */
+  /** @param directory The witness directory. This class never creates it, because that would hide a mistyped path or a network share that isn't mounted. */
   constructor(private readonly directory: string) {}
 
   create(name: string, signal: AbortSignal): Promise<boolean> {
@@ -33,9 +27,9 @@ export class DirectoryStore implements WitnessStore {
         throw new Error(`the directory ${this.directory} doesn't exist. Is its share mounted?`);
       if (await failsWith("EEXIST", mkdir(directory))) return false;
       await this.#inheritPermissions(directory, 0o777);
-      await writeFile(join(directory, OPEN), "", { flag: "wx" });
-      await this.#inheritPermissions(join(directory, OPEN), 0o666);
-      await syncFileAndDirectory(directory, OPEN);
+      await writeFile(join(directory, OPEN_FILE_NAME), "", { flag: "wx" });
+      await this.#inheritPermissions(join(directory, OPEN_FILE_NAME), 0o666);
+      await syncFileAndDirectory(directory, OPEN_FILE_NAME);
       await syncDirectoryAsync(this.directory);
       return true;
     });
@@ -47,32 +41,32 @@ export class DirectoryStore implements WitnessStore {
       const listing = readdir(directory);
       if (await failsWith("ENOENT", listing)) return { kind: "missing" };
       const files = await listing;
-      const claims = files.filter((file) => CLAIMED.test(file));
-      if (claims.length === 0 && files.includes(OPEN)) return { kind: "open", version: OPEN };
-      if (claims.length !== 1) return { kind: "missing" };
-      // The member that has renamed the file may have died before its own sync.
-      await syncFileAndDirectory(directory, claims[0]!);
-      const half = claims[0]!.split("-").slice(1).map(parseHexId);
+      const claimFiles = files.filter((file) => CLAIMED_FILE_PATTERN.test(file));
+      if (claimFiles.length === 0 && files.includes(OPEN_FILE_NAME)) return { kind: "open", version: OPEN_FILE_NAME };
+      if (claimFiles.length !== 1) return { kind: "missing" };
+      // The member that renamed the file may have crashed before its fsync, so the claim is synced here before it is reported.
+      await syncFileAndDirectory(directory, claimFiles[0]!);
+      const claimingVoterIds = claimFiles[0]!.split("-").slice(1).map(parseHexId);
       return {
         kind: "claimed",
-        half,
-        claimedAt: Math.round((await stat(join(directory, claims[0]!))).ctimeMs),
+        half: claimingVoterIds,
+        claimedAt: Math.round((await stat(join(directory, claimFiles[0]!))).ctimeMs),
       };
     });
   }
 
-  swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+  swap(name: string, version: string, claimingVoterIds: readonly bigint[], signal: AbortSignal): Promise<boolean> {
     const directory = join(this.directory, name);
-    const claimed = [`${WITNESS_FORMAT}.claimed`, ...half.map(hexId)].join("-");
+    const claimedFileName = [`${WITNESS_FORMAT}.claimed`, ...claimingVoterIds.map(hexId)].join("-");
     return this.#runExclusively(signal, async () => {
-      if (await failsWith("ENOENT", rename(join(directory, version), join(directory, claimed)))) return false;
-      await syncFileAndDirectory(directory, claimed);
+      if (await failsWith("ENOENT", rename(join(directory, version), join(directory, claimedFileName)))) return false;
+      await syncFileAndDirectory(directory, claimedFileName);
       return true;
     });
   }
 
   delete(name: string, signal: AbortSignal): Promise<void> {
-    // Another voter may add a note just before the emptied directory is removed.
+    // The removal is retried, because another voter may write its progress note just before the emptied directory is removed.
     const options = { recursive: true, force: true, maxRetries: 3 };
     return this.#runExclusively(signal, () => rm(join(this.directory, name), options));
   }
@@ -93,40 +87,32 @@ export class DirectoryStore implements WitnessStore {
   writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
     const directory = join(this.directory, name);
     const temporaryPath = join(directory, `${noteFileName(member)}.new`);
-    const write = async (): Promise<void> => {
+    const writeNoteAtomically = async (): Promise<void> => {
       await writeFile(temporaryPath, text, { flush: true });
       await this.#inheritPermissions(temporaryPath, 0o666);
       await rename(temporaryPath, join(directory, noteFileName(member)));
       await syncFileAndDirectory(directory, noteFileName(member));
     };
-    return this.#runExclusively(signal, async () => void (await failsWith("ENOENT", write())));
+    return this.#runExclusively(signal, async () => void (await failsWith("ENOENT", writeNoteAtomically())));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /**
-   * Gives a new file or directory the group and the permissions of the directory, whatever the umask. The
-   * voters may run under different user ids. Many shares have no owners and refuse this. If it was needed,
-   * the test of the store fails.
-   */
+  /** Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of the umask, because the voters may run under different user ids. Errors are ignored, because many network shares have no owners and refuse these changes. If the changes were needed, the witness store's test fails later. */
   async #inheritPermissions(path: string, modeMax: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
-    const current = await stat(path);
-    const hasGroup = await chown(path, -1, gid).then(
+    const currentStats = await stat(path);
+    const wasGroupInherited = await chown(path, -1, gid).then(
       () => true,
       () => false,
     );
-    // Another group gets no more than all users. Bits are only added, because those of the group are also the
-    // mask of an ACL.
-    const wantedMode = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
-    if ((current.mode & wantedMode) !== wantedMode)
-      await chmod(path, (current.mode & 0o777) | wantedMode).catch(() => undefined);
+    // If the group could not be inherited, the file's own group gets only the permissions of "others". Permission bits are added but never removed, because the group bits also act as the mask of an ACL.
+    const wantedMode = (wasGroupInherited ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
+    if ((currentStats.mode & wantedMode) !== wantedMode)
+      await chmod(path, (currentStats.mode & 0o777) | wantedMode).catch(() => undefined);
   }
 
-  /**
-   * Runs one request at a time. A network share that hangs then blocks only one of the few threads that Node
-   * has for all files.
-   */
+  /** Runs one request at a time. If a network share hangs, it then blocks only one thread of the small libuv pool that Node uses for all file I/O. */
   async #runExclusively<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     if (this.#isBusy) await this.#waitInQueue(signal);
@@ -134,25 +120,25 @@ export class DirectoryStore implements WitnessStore {
     try {
       return await request();
     } finally {
-      const [next] = this.#waiting;
-      this.#isBusy = next !== undefined;
-      next?.();
+      const [startNextRequest] = this.#waitingRequests;
+      this.#isBusy = startNextRequest !== undefined;
+      startNextRequest?.();
     }
   }
 
   #waitInQueue(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-      const begin = (): void => {
-        this.#waiting.delete(begin);
-        signal.removeEventListener("abort", leave);
+      const startRequest = (): void => {
+        this.#waitingRequests.delete(startRequest);
+        signal.removeEventListener("abort", leaveQueueOnAbort);
         resolve();
       };
-      const leave = (): void => {
-        this.#waiting.delete(begin);
+      const leaveQueueOnAbort = (): void => {
+        this.#waitingRequests.delete(startRequest);
         reject(signal.reason as Error);
       };
-      this.#waiting.add(begin);
-      signal.addEventListener("abort", leave, { once: true });
+      this.#waitingRequests.add(startRequest);
+      signal.addEventListener("abort", leaveQueueOnAbort, { once: true });
     });
   }
 }

@@ -15,10 +15,7 @@ import * as z from "zod";
 import type { StoredObject, WitnessStore } from "./witness-store";
 
 export const NOTE_FORMAT = 1;
-/**
- * How often a voter writes its note while its committed entry changes. A leader that misses a voter does so
- * too, to show that it is alive.
- */
+/** How often a voter rewrites its progress note in the witness store while its commit index is changing. A leader that has lost contact with a voter also writes its note at this interval, to show that it is alive. */
 export const NOTE_INTERVAL_MS = 10_000;
 
 const NOTE_SCHEMA = z.object({
@@ -33,13 +30,13 @@ const NOTE_SCHEMA = z.object({
 
 export interface ProgressNote {
   readonly member: bigint;
-  /** Together with `mark`, it identifies the lineage of the voter's data. */
+  /** The cluster id of the voter's data. Together with the random number `mark`, it identifies which cluster the data belong to. */
   readonly clusterId: bigint;
   readonly mark?: number | undefined;
   readonly committed: { readonly term: number; readonly index: number };
-  /** When the note was written, in milliseconds since 1970 by the voter's clock. */
+  /** When the progress note was written, in milliseconds since 1970 by the voter's clock. */
   readonly writtenAt: number;
-  /** How long a read of the store usually takes from this voter. */
+  /** This voter's typical latency for a read from the witness store. */
   readonly latencyMs: number;
   /** True if the voter has shut down cleanly, and has committed nothing after this note. */
   readonly isStopped: boolean;
@@ -47,27 +44,27 @@ export interface ProgressNote {
 
 export function writeNote(
   store: WitnessStore,
-  name: string,
+  objectName: string,
   { member, clusterId, ...otherFields }: ProgressNote,
   signal: AbortSignal,
 ): Promise<void> {
   const text = JSON.stringify({ format: NOTE_FORMAT, clusterId: hexId(clusterId), ...otherFields });
-  return store.writeNote(name, member, text, signal);
+  return store.writeNote(objectName, member, text, signal);
 }
 
 /**
- * Reads the notes of these voters. It leaves out notes that are missing, corrupt or of another format.
+ * Reads these voters' progress notes from the witness store. Skips notes that are missing, corrupt or in another format.
  *
  * @throws The store has failed, so a note may exist that wasn't read.
  */
 export async function readNotes(
   store: WitnessStore,
-  name: string,
+  objectName: string,
   voters: readonly bigint[],
   signal: AbortSignal,
 ): Promise<ProgressNote[]> {
-  const texts = await Promise.all(voters.map((voter) => store.readNote(name, voter, signal)));
-  return texts.flatMap((text = "", index) => {
+  const noteTexts = await Promise.all(voters.map((voter) => store.readNote(objectName, voter, signal)));
+  return noteTexts.flatMap((text = "", index) => {
     try {
       const { format: _, clusterId, ...otherFields } = NOTE_SCHEMA.parse(JSON.parse(text));
       return { ...otherFields, member: voters[index]!, clusterId: parseHexId(clusterId) };
@@ -77,17 +74,13 @@ export async function readNotes(
   });
 }
 
-/**
- * Returns a committed entry from the notes that the member lacks. Such an entry keeps the member from
- * claiming this object, or from using its claim.
- */
+/** Returns a log entry that a voter's progress note records as committed, but that the member lacks. Such an entry forbids the member to claim this witness object, or to use an existing claim. */
 export function forbiddingEntry<Entry>(
   object: { readonly kind: StoredObject["kind"] | "unknown"; readonly half?: readonly bigint[] },
   notedEntries: readonly Entry[],
   member: { readonly id: bigint; readonly lacks: (entry: Entry) => boolean },
 ): Entry | undefined {
-  // A claim of the other half is of no use to this member anyway. The member must learn of that claim, or it
-  // would keep trying to claim.
-  const couldUse = object.kind === "open" || object.half?.includes(member.id) === true;
-  return couldUse ? notedEntries.find(member.lacks) : undefined;
+  // If the other half of the voters has claimed the object, this member can't use the claim anyway, so nothing is forbidden. The member must learn of that claim, or it would keep trying to claim the object.
+  const couldUseClaim = object.kind === "open" || object.half?.includes(member.id) === true;
+  return couldUseClaim ? notedEntries.find(member.lacks) : undefined;
 }

@@ -14,7 +14,7 @@ export async function openWitnessStore(
   warn?: (text: string) => void,
 ): Promise<WitnessStore> {
   if (address.startsWith("file:")) return new DirectoryStore(fileURLToPath(address));
-  // Only those who use S3 wait for the SDK to load.
+  // The S3 SDK is imported lazily, so that only deployments with an S3 witness pay its load time.
   const { openS3Store } = await import("./s3-store.js");
   return await openS3Store(new URL(address), warn);
 }

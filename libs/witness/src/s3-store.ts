@@ -19,55 +19,37 @@ import { hexId, parseHexId, pause } from "@quorate/base";
 import * as z from "zod";
 import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
-/**
- * The schema of an object. The name is part of the content, so no two objects have the same ETag, and a copy
- * of another object is not taken for this one.
- */
+/** The schema of a witness object in S3. The object's name is part of the content, so no two objects have the same ETag, and a copy of another object can't be mistaken for this object. */
 const OBJECT_SCHEMA = z.object({
   format: z.literal(WITNESS_FORMAT),
   name: z.string(),
   half: z.array(z.string().regex(/^[0-9a-f]{1,16}$/)).optional(),
 });
 
-type Content = z.infer<typeof OBJECT_SCHEMA>;
-type Condition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
+type WitnessObjectContent = z.infer<typeof OBJECT_SCHEMA>;
+type WritePrecondition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
 
-/**
- * The timeout and the retry delay of requests. The delay is short, because the cluster's writes wait for a
- * claim.
- */
-const LIMITS = { idleMs: 10_000, firstPauseMs: 20 };
-/**
- * The attempts for each request. The second one is for a connection that the server has closed while it was
- * idle. Raft repeats what fails again.
- */
-const ATTEMPTS = 2;
-/**
- * The responses to a condition that doesn't hold: the object is missing, another write is under way, or the
- * object has changed.
- */
-const CONDITION_FAILED: readonly unknown[] = [404, 409, 412];
+/** The idle timeout and the first retry delay of S3 requests. The delay is short, because the cluster's writes are stalled until the witness is claimed. */
+const S3_REQUEST_TIMING = { idleMs: 10_000, firstPauseMs: 20 };
+/** The number of attempts for each S3 request. The second attempt covers an idle connection that the server has closed. If that attempt fails too, the Raft layer repeats the request. */
+const REQUEST_ATTEMPTS = 2;
+/** The HTTP status codes of a failed conditional write: the object is missing (404), another write is in progress (409), or the object has changed (412). */
+const CONDITION_FAILED_STATUSES: readonly unknown[] = [404, 409, 412];
 
-/**
- * The delay after a throttled request. Cloudflare R2 accepts one write a second to each key, and responds to
- * the others with 429. Amazon responds with "SlowDown".
- */
+/** The retry delay after a throttled request. Cloudflare R2 accepts one write per second to each key, and rejects further writes with 429. Amazon S3 throttles with the error "SlowDown". */
 const THROTTLE_DELAY_MS = 1000;
 
 /** @throws The bucket can't be used now. */
 export async function openS3Store(address: URL, warn?: (text: string) => void): Promise<WitnessStore> {
-  const { S3Bucket, bodyWithMd5: bodyOf } = await loadS3Bucket();
-  return new S3Store(await (await S3Bucket.locate(address, LIMITS, warn)).open(), bodyOf);
+  const { S3Bucket, bodyWithMd5 } = await loadS3Bucket();
+  return new S3Store(await (await S3Bucket.locate(address, S3_REQUEST_TIMING, warn)).open(), bodyWithMd5);
 }
 
 class S3Store implements WitnessStore {
-  /**
-   * True if the server needs ETags without quotes in conditions. Ceph and others send an ETag in quotes, but
-   * never find it equal in that form.
-   */
+  /** True if the server needs unquoted ETags in If-Match. Ceph and some other servers return an ETag in quotes, but never match it in that form. */
   #needsUnquotedEtag = false;
-  /** The objects for which a swap is under way. */
-  readonly #swapping = new Set<string>();
+  /** The names of the witness objects for which a compare-and-swap is in progress. */
+  readonly #objectsBeingSwapped = new Set<string>();
 
   constructor(
     private readonly bucket: S3Bucket,
@@ -75,13 +57,13 @@ class S3Store implements WitnessStore {
   ) {}
 
   async create(name: string, signal: AbortSignal): Promise<boolean> {
-    const put = (key: string): Promise<unknown> =>
+    const putIfAbsent = (key: string): Promise<unknown> =>
       retryWhileThrottled(
         () => this.#put(key, encodeContent({ name }), { IfNoneMatch: "*" }, signal),
         signal,
       );
-    await put(markerKey(name));
-    return (await put(objectKey(name))) === "written";
+    await putIfAbsent(markerKey(name));
+    return (await putIfAbsent(objectKey(name))) === "written";
   }
 
   async read(name: string, signal: AbortSignal): Promise<StoredObject> {
@@ -92,58 +74,55 @@ class S3Store implements WitnessStore {
     const { text, ETag, LastModified } = object ?? {};
     const content = parseContent(text);
     if (content?.name !== name || !hadMarker) return { kind: "missing" };
-    // A write with an empty condition would be unconditional.
+    // An ETag is required, because a write with an empty If-Match would be unconditional.
     if (!ETag || unquoted(ETag) === "") throw new Error(`${this.bucket.location} sends no ETag`);
     if (content.half === undefined) return { kind: "open", version: ETag };
-    // The first check of the marker may have come before the claim.
+    // The object's marker key is checked again, because the first check may have run before the claim was written. A claim counts only if the marker exists afterwards.
     if (!(await this.#hasMarker(name, signal))) return { kind: "missing" };
     return { kind: "claimed", half: content.half.map(parseHexId), claimedAt: LastModified?.getTime() };
   }
 
-  async swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
-    const isFirst = !this.#swapping.has(name);
+  async swap(name: string, version: string, claimingVoterIds: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+    const isFirstConcurrentSwap = !this.#objectsBeingSwapped.has(name);
     const isUnchanged = async (): Promise<boolean> =>
       (await this.#get(objectKey(name), signal))?.ETag === version;
-    const put = (IfMatch: string): Promise<unknown> => {
+    const putIfMatch = (IfMatch: string): Promise<unknown> => {
       let attempts = 0;
-      // Concurrent swaps that are throttled would take a second each, so they give up once the object has
-      // changed. The first one always lets the server decide. Otherwise the test of a store couldn't find a
-      // server that throttles and ignores the condition.
+      // If the server throttles concurrent swaps, each retry takes a second. So a swap stops retrying once the object has changed. The first of the concurrent swaps is exempt, and always lets the server decide. Otherwise the witness store's test could not detect a server that both throttles and ignores the condition.
       const attempt = async (): Promise<unknown> => {
         attempts += 1;
-        const shouldTry = isFirst || attempts === 1 || (await isUnchanged());
+        const shouldTry = isFirstConcurrentSwap || attempts === 1 || (await isUnchanged());
         if (!shouldTry) return false;
         return this.#put(
           objectKey(name),
-          encodeContent({ name, half: half.map(hexId) }),
+          encodeContent({ name, half: claimingVoterIds.map(hexId) }),
           { IfMatch },
           signal,
         );
       };
       return retryWhileThrottled(attempt, signal);
     };
-    this.#swapping.add(name);
+    this.#objectsBeingSwapped.add(name);
     try {
       const etag = this.#needsUnquotedEtag ? unquoted(version) : version;
-      let outcome = await put(etag);
-      // Another server might ignore a condition without quotes. So that form is used only after a refusal
-      // that was wrong.
+      let outcome = await putIfMatch(etag);
+      // Some servers might ignore an If-Match with an unquoted ETag. So the unquoted form is tried only after the server has wrongly rejected the quoted form.
       if (outcome === 412 && etag !== unquoted(version) && (await isUnchanged())) {
-        outcome = await put(unquoted(version));
+        outcome = await putIfMatch(unquoted(version));
         this.#needsUnquotedEtag ||= outcome === "written";
       }
       return outcome === "written" && (await this.#hasMarker(name, signal));
     } finally {
-      if (isFirst) this.#swapping.delete(name);
+      if (isFirstConcurrentSwap) this.#objectsBeingSwapped.delete(name);
     }
   }
 
   async delete(name: string, signal: AbortSignal): Promise<void> {
     for (const key of [markerKey(name), objectKey(name)]) await this.#delete(key, signal);
     const { Bucket, Key: Prefix } = this.bucket.object(noteKeyPrefix(name));
-    const list = new ListObjectsV2Command({ Bucket, Prefix });
+    const listCommand = new ListObjectsV2Command({ Bucket, Prefix });
     const { Contents = [] } = await retryWhileThrottled(
-      () => this.bucket.send(list, ATTEMPTS, signal),
+      () => this.bucket.send(listCommand, REQUEST_ATTEMPTS, signal),
       signal,
     );
     for (const { Key = "" } of Contents)
@@ -167,37 +146,45 @@ class S3Store implements WitnessStore {
     return this.bucket[Symbol.asyncDispose]();
   }
 
-  /** @returns The status if the condition doesn't hold. */
+  /**
+   * Writes a key, subject to `condition`.
+   *
+   * @returns "written", or the HTTP status code if the condition has failed.
+   */
   async #put(
     key: string,
     text: string,
-    condition: Condition,
+    condition: WritePrecondition,
     signal: AbortSignal,
   ): Promise<"written" | number> {
     const { bucket } = this;
     const input = { ...bucket.object(key), ...this.bodyOf(Buffer.from(text)), ...condition };
     try {
-      await bucket.send(new PutObjectCommand(input), ATTEMPTS, signal);
+      await bucket.send(new PutObjectCommand(input), REQUEST_ATTEMPTS, signal);
       return "written";
     } catch (error) {
       const { name, $response } = (error as Error).cause as S3Failure;
-      if (CONDITION_FAILED.includes($response?.statusCode) && name !== "NoSuchBucket")
+      if (CONDITION_FAILED_STATUSES.includes($response?.statusCode) && name !== "NoSuchBucket")
         return $response!.statusCode;
       throw error;
     }
   }
 
-  /** @returns `undefined` if the key is missing. `text` is missing if it is too long to be ours. */
+  /**
+   * Reads a key.
+   *
+   * @returns `undefined` if the key is missing. The result lacks `text` if the content is too long to have been written by a voter.
+   */
   async #get(
     key: string,
     signal: AbortSignal,
   ): Promise<(GetObjectCommandOutput & { readonly text?: string }) | undefined> {
     const { bucket } = this;
     const response = await retryWhileThrottled(
-      () => bucket.send(new GetObjectCommand(bucket.object(key)), ATTEMPTS, signal),
+      () => bucket.send(new GetObjectCommand(bucket.object(key)), REQUEST_ATTEMPTS, signal),
       signal,
     ).catch(async (error: unknown) => {
-      if (await bucket.meansMissing(error, key, ATTEMPTS)) return undefined;
+      if (await bucket.meansMissing(error, key, REQUEST_ATTEMPTS)) return undefined;
       throw error;
     });
     if (response === undefined) return undefined;
@@ -212,7 +199,7 @@ class S3Store implements WitnessStore {
   async #delete(key: string, signal: AbortSignal): Promise<void> {
     const { bucket } = this;
     await retryWhileThrottled(
-      () => bucket.send(new DeleteObjectCommand(bucket.object(key)), ATTEMPTS, signal),
+      () => bucket.send(new DeleteObjectCommand(bucket.object(key)), REQUEST_ATTEMPTS, signal),
       signal,
     );
   }
@@ -222,7 +209,7 @@ class S3Store implements WitnessStore {
   }
 }
 
-/** Repeats a request while the server throttles it, until `signal` ends the wait. */
+/** Retries a request as long as the server throttles it, or until `signal` aborts. */
 async function retryWhileThrottled<T>(request: () => Promise<T>, signal: AbortSignal): Promise<T> {
   for (;;) {
     try {
@@ -236,10 +223,7 @@ async function retryWhileThrottled<T>(request: () => Promise<T>, signal: AbortSi
   }
 }
 
-/**
- * Returns the key of an object's marker. It sorts before the object's key, so a tool that empties the bucket
- * deletes it first too.
- */
+/** Returns the S3 key of the marker that proves a witness object has not been deleted. The marker's key sorts before the object's key, so even a tool that empties the bucket deletes the marker first. */
 function markerKey(name: string): string {
   return `${name}.exists`;
 }
@@ -260,11 +244,11 @@ function unquoted(etag: string): string {
   return etag.replace(/^"(.*)"$/, "$1");
 }
 
-function encodeContent(content: Omit<Content, "format">): string {
+function encodeContent(content: Omit<WitnessObjectContent, "format">): string {
   return JSON.stringify({ format: WITNESS_FORMAT, ...content });
 }
 
-function parseContent(text = ""): Content | undefined {
+function parseContent(text = ""): WitnessObjectContent | undefined {
   try {
     return OBJECT_SCHEMA.parse(JSON.parse(text));
   } catch {

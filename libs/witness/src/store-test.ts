@@ -1,49 +1,40 @@
 /**
- * Tests a store before a cluster relies on it. Some S3 servers accept a condition and ignore it. Others check
- * it, and then write without a lock. And a path may lead to another directory on each machine. With any of
- * them, both halves of a cluster could win the same object.
+ * Tests a witness store before a cluster relies on it. Some S3 servers accept a write condition but ignore it. Other servers check the condition, and then write without a lock. And a directory path may lead to a different directory on each machine. With any of these faults, both halves of a cluster could claim the same object.
  *
- * So the conditions are tried one by one, and then all voters race for some objects. A test can't prove a
- * store right, but these faults show in most races.
+ * So the test first tries each condition alone, and then lets all voters race to claim some objects. The test can't prove that a store is correct, but these faults show up in most races.
  */
 import type { StoredObject, WitnessStore } from "./witness-store";
 
-/**
- * What one voter has seen in a race. Each swap claims the object for a fictitious half, which is only a
- * number.
- */
+/** What one voter has observed in a test race to claim a witness object. A real claim names a half of the voters; in the test, each claim names a made-up claimant number instead. */
 export interface RaceResult {
   readonly isMissing: boolean;
-  /** The halves whose swap the store has accepted, and the one that the voter has read afterwards. */
+  /** The claimant numbers whose compare-and-swap the store accepted, plus the claimant that the voter read back afterwards. */
   readonly winners: readonly bigint[];
 }
 
 export interface Contender {
   readonly name: string;
-  /** Lets the voter run {@link contend}. */
+  /** Makes the voter run {@link contend}, its part of the race to claim a witness object. */
   contend(object: string, halves: readonly bigint[]): Promise<RaceResult>;
 }
 
-/**
- * How many objects are raced for at once, and in how many rounds. The test then takes about 25 round trips to
- * the store.
- */
+/** The number of witness objects that the voters race for at once, and the number of such rounds. With these values, the test takes about 25 round trips to the store. */
 const RACES = { atOnce: 8, rounds: 3 };
 const SWAPS_PER_VOTER = 3;
 
-/** Runs one voter's part in a race: it tries to claim the object for each of `halves` at once. */
+/** Runs one voter's part of a test race: concurrently tries to claim the witness object for each of the made-up `claimants`. */
 export async function contend(
   store: WitnessStore,
   name: string,
-  halves: readonly bigint[],
+  claimants: readonly bigint[],
   signal: AbortSignal,
 ): Promise<RaceResult> {
-  const before = await store.read(name, signal);
-  if (before.kind !== "open") return { isMissing: before.kind === "missing", winners: claimingHalf(before) };
-  const accepted = await Promise.all(halves.map((half) => store.swap(name, before.version, [half], signal)));
-  const after = await store.read(name, signal);
-  const winners = [...halves.filter((_, index) => accepted[index]), ...claimingHalf(after)];
-  return { isMissing: after.kind === "missing", winners };
+  const objectBeforeRace = await store.read(name, signal);
+  if (objectBeforeRace.kind !== "open") return { isMissing: objectBeforeRace.kind === "missing", winners: getClaimingVoterIds(objectBeforeRace) };
+  const wasSwapAccepted = await Promise.all(claimants.map((claimant) => store.swap(name, objectBeforeRace.version, [claimant], signal)));
+  const objectAfterRace = await store.read(name, signal);
+  const winningClaimants = [...claimants.filter((_, index) => wasSwapAccepted[index]), ...getClaimingVoterIds(objectAfterRace)];
+  return { isMissing: objectAfterRace.kind === "missing", winners: winningClaimants };
 }
 
 /**
@@ -59,7 +50,7 @@ export async function testStore(
   contenders: readonly Contender[],
   signal: AbortSignal,
 ): Promise<void> {
-  const withObject = async (suffix: string, test: (name: string) => Promise<void>): Promise<void> => {
+  const withTemporaryObject = async (suffix: string, test: (name: string) => Promise<void>): Promise<void> => {
     const name = `${prefix}-${suffix}`;
     try {
       await store.create(name, signal);
@@ -68,18 +59,17 @@ export async function testStore(
       await store.delete(name, signal).catch(() => undefined);
     }
   };
-  // A store that somebody empties meanwhile seems to ignore conditions. So a fault doesn't count if an
-  // untouched object is gone too.
-  await withObject("untouched", async (untouched) => {
+  // If somebody empties the store during the test, the store seems to ignore conditions. So a control object is created and left untouched. If the control object disappears too, a failure doesn't count against the store.
+  await withTemporaryObject("untouched", async (controlObjectName) => {
     try {
       await settleAll([
-        withObject("claimed", (name) => testClaimed(store, name, signal)),
-        withObject("deleted", (name) => testDeleted(store, name, signal)),
+        withTemporaryObject("claimed", (name) => testSecondClaimIsRejected(store, name, signal)),
+        withTemporaryObject("deleted", (name) => testDeletedObjectCannotBeClaimed(store, name, signal)),
       ]);
     } catch (cause) {
       if (!(cause instanceof UnfitStoreError)) throw cause;
-      const control = await store.read(untouched, signal).catch(() => undefined);
-      throw control?.kind === "missing"
+      const controlObject = await store.read(controlObjectName, signal).catch(() => undefined);
+      throw controlObject?.kind === "missing"
         ? new Error("the store has lost objects during its test", { cause })
         : cause;
     }
@@ -87,26 +77,26 @@ export async function testStore(
   for (let round = 0; round < RACES.rounds; round += 1)
     await settleAll(
       Array.from({ length: RACES.atOnce }, (_, index) =>
-        withObject(`${round}-${index}`, (name) => race(name, contenders)),
+        withTemporaryObject(`${round}-${index}`, (name) => raceToClaim(name, contenders)),
       ),
     );
 }
 
-async function testClaimed(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
+async function testSecondClaimIsRejected(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
   const version = await readOpenVersion(store, name, signal);
   const isClaimed = await store.swap(name, version, [1n], signal);
   const isClaimedAgain = await store.swap(name, version, [2n], signal);
-  const ignored = "it ignores the condition of a write (If-Match)";
-  if (isClaimed && isClaimedAgain) throw new TwoWinnersError(ignored);
-  expect(!isClaimedAgain, ignored);
+  const ignoredConditionMessage = "it ignores the condition of a write (If-Match)";
+  if (isClaimed && isClaimedAgain) throw new TwoWinnersError(ignoredConditionMessage);
+  expect(!isClaimedAgain, ignoredConditionMessage);
   expect(!(await store.create(name, signal)), "it ignores the condition of a write (If-None-Match)");
   expect(
-    claimingHalf(await store.read(name, signal))[0] === 1n,
+    getClaimingVoterIds(await store.read(name, signal))[0] === 1n,
     "it doesn't return the claim that was written first",
   );
 }
 
-async function testDeleted(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
+async function testDeletedObjectCannotBeClaimed(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
   const version = await readOpenVersion(store, name, signal);
   await store.delete(name, signal);
   expect(
@@ -115,13 +105,13 @@ async function testDeleted(store: WitnessStore, name: string, signal: AbortSigna
   );
 }
 
-async function race(name: string, contenders: readonly Contender[]): Promise<void> {
+async function raceToClaim(name: string, contenders: readonly Contender[]): Promise<void> {
   const results = await Promise.all(
     contenders.map((contender, contenderIndex) => {
-      const halves = Array.from({ length: SWAPS_PER_VOTER }, (_, index) =>
+      const claimants = Array.from({ length: SWAPS_PER_VOTER }, (_, index) =>
         BigInt(1 + contenderIndex * SWAPS_PER_VOTER + index),
       );
-      return contender.contend(name, halves);
+      return contender.contend(name, claimants);
     }),
   );
   const namesWithoutAccess = contenders
@@ -142,11 +132,11 @@ async function readOpenVersion(store: WitnessStore, name: string, signal: AbortS
   return object.version;
 }
 
-function claimingHalf(object: StoredObject): readonly bigint[] {
+function getClaimingVoterIds(object: StoredObject): readonly bigint[] {
   return object.kind === "claimed" ? object.half : [];
 }
 
-/** Waits for all tests also if one fails, so that each has deleted its object. */
+/** Like `Promise.all`, but waits for all tests even if one fails, so that each test has deleted its object. */
 async function settleAll(tests: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(tests);
   await Promise.all(tests);
@@ -156,7 +146,7 @@ function expect(condition: boolean, fault: string): asserts condition {
   if (!condition) throw new UnfitStoreError(fault);
 }
 
-/** The store works, but not as a witness needs it. */
+/** The witness store is reachable, but lacks a guarantee that a witness needs, such as conditional writes. */
 class UnfitStoreError extends Error {
   override readonly name = "UnfitStoreError";
   readonly code = "unfit-store";
@@ -166,8 +156,5 @@ class UnfitStoreError extends Error {
   }
 }
 
-/**
- * The store has accepted two claims of one object. It may do that only now and then, so a later test that
- * passes doesn't clear it.
- */
+/** The witness store has accepted two claims of the same object. A store may do this only occasionally, so the store stays unfit even if a later test passes. */
 export class TwoWinnersError extends UnfitStoreError {}

@@ -7,15 +7,12 @@ export interface WitnessStoresDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-/** The timeout of a request to a store. Raft doesn't wait that long, but sends new requests meanwhile. */
+/** The timeout of a request to a witness store. The Raft layer doesn't wait this long; it sends new requests meanwhile. */
 export const WITNESS_REQUEST_MS = 10_000;
-/**
- * The most stores that are kept open. Two are in use while the witness moves. Others were mistyped, or have
- * only old objects.
- */
-const STORES_MAX = 4;
+/** The maximum number of witness stores that are kept open. At most two are in use, while the witness is being moved. Any other store has a mistyped address, or contains only old objects. */
+const OPEN_STORES_MAX = 4;
 
-/** Keeps the stores of the witness open, and gives each use of them a deadline. */
+/** A cache of open witness stores, which applies a timeout to each use of a store. */
 export class WitnessStores implements Disposable {
   /** The open stores by their address, with the most recently used one last. */
   readonly #stores = new Map<string, Promise<WitnessStore>>();
@@ -27,14 +24,14 @@ export class WitnessStores implements Disposable {
   use<T>(
     address: string,
     work: (store: WitnessStore, signal: AbortSignal) => Promise<T>,
-    withinMs = WITNESS_REQUEST_MS,
+    timeoutMs = WITNESS_REQUEST_MS,
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("this member stops"));
     const deadline = new AbortController();
-    // A call to a share that hangs can't be interrupted, so the deadline doesn't wait for it.
+    // A system call on a hanging network share can't be interrupted. So on a timeout, the promise rejects without waiting for the call.
     return new Promise((resolve, reject) => {
-      const timer = this.dependencies.clock.setTimer(withinMs, () => {
-        deadline.abort(new Error(`the store has not answered within ${withinMs / 1000} s`));
+      const timer = this.dependencies.clock.setTimer(timeoutMs, () => {
+        deadline.abort(new Error(`the store has not answered within ${timeoutMs / 1000} s`));
         reject(deadline.signal.reason as Error);
       });
       void this.#getOrOpen(address)
@@ -44,7 +41,7 @@ export class WitnessStores implements Disposable {
     });
   }
 
-  /** Like {@link use}, for the store of one object. */
+  /** Like {@link use}, but takes the address of a witness object, and passes the object's store and name to `work`. */
   useObject<T>(
     object: string,
     work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,
@@ -59,7 +56,7 @@ export class WitnessStores implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
-    for (const address of this.#stores.keys()) this.#drop(address);
+    for (const address of this.#stores.keys()) this.#closeStore(address);
   }
 
   #getOrOpen(address: string): Promise<WitnessStore> {
@@ -71,11 +68,11 @@ export class WitnessStores implements Disposable {
       });
     this.#stores.delete(address);
     this.#stores.set(address, store);
-    if (this.#stores.size > STORES_MAX) this.#drop(this.#stores.keys().next().value!);
+    if (this.#stores.size > OPEN_STORES_MAX) this.#closeStore(this.#stores.keys().next().value!);
     return store;
   }
 
-  #drop(address: string): void {
+  #closeStore(address: string): void {
     void this.#stores
       .get(address)!
       .then((store) => store[Symbol.asyncDispose]())

@@ -6,32 +6,26 @@ import type { InstanceSelector } from "./instance-selector";
 import type { ProberDependencies } from "./prober";
 import { emptyResponse, isUndelivered, type RoutedRequest } from "./routed-request";
 
-/** What the in-flight requests need from their route. */
+/** The callbacks that `InFlightRequests` needs from the `Route` that owns it. */
 export interface InFlightHost {
   readonly hasQueuedRequests: () => boolean;
   readonly isClosed: () => boolean;
-  /** Asks for a call of `monitor` no later than `at`. */
-  readonly scheduleMonitoring: (at: Instant) => void;
+  /** Schedules a call of `InFlightRequests.monitor` no later than `deadline`. */
+  readonly scheduleMonitoring: (deadline: Instant) => void;
   /** Called when `instance` has responded while requests are queued. */
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
-  /** Routes a request again that has certainly reached no service. */
+  /** Routes a request again. Only called for a request that has certainly not reached any service. */
   readonly retry: (request: RoutedRequest) => void;
 }
 
-/** A request that has had no response for this long causes a health check. */
+/** If a request has had no response for this long, its service instance gets a health check. */
 const SLOW_RESPONSE_MS = 250;
-/** How long an instance must stay replaced before its in-flight writes are abandoned. */
+/** After a failover to another service instance, the writes in flight at the former instance are abandoned once this time has passed. */
 const ABANDON_AFTER_MS = 1500;
-/**
- * The size limit of the read that tests a new instance. A larger request may be a batch of many calls, which
- * a stalled cluster must not get twice.
- */
+/** The maximum size of the read that is copied to a newly selected instance to test it. A larger request may be a batch of many calls, and a stalled cluster must not get such a batch twice. */
 const TRIAL_READ_BYTES_MAX = 512;
 
-/**
- * Sends the requests of a `Route`, and tracks them until they end. If an instance fails, its reads are sent
- * to the new one too, and its writes end with an unknown outcome.
- */
+/** Sends the requests of a `Route` to service instances, and tracks the requests until they end. If an instance fails, its in-flight reads are also sent to the newly selected instance, and its in-flight writes end with an unknown outcome. */
 export class InFlightRequests {
   constructor(
     private readonly groupSubject: string,
@@ -64,10 +58,7 @@ export class InFlightRequests {
     this.host.scheduleMonitoring(sentAt + SLOW_RESPONSE_MS);
   }
 
-  /**
-   * Checks the health of `instance` if requests wait for it, and fails its requests over if the selected
-   * instance is better.
-   */
+  /** Sends a health check to `instance` if its responses are late or requests are queued for it. If the selected instance is healthier, fails the in-flight requests over to the selected instance. */
   monitor(instance: Instance<RoutedRequest>, now: Instant): void {
     const { selector } = this;
     const [oldestSentAt = now] = instance.inFlight.values();
@@ -88,8 +79,7 @@ export class InFlightRequests {
     this.#settle(request, result);
     if (result.kind !== "answer") return;
     if (serviceErrorOf(result.headers) !== undefined) this.selector.checkHealth(instance);
-    // Only the response to a read shows that the instance works. Without a leader, a write is refused at
-    // once.
+    // Only a response to a read shows that the instance works. A quick response to a write proves nothing, because a write is rejected at once while there is no leader.
     else if (request.options.isWrite === false && this.selector.instances.size > 1)
       this.#copyReadsTo(instance);
     if (this.host.hasQueuedRequests() && instance.hasRespondedRecently(this.#now))
@@ -111,8 +101,7 @@ export class InFlightRequests {
   }
 
   #failOver(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>, now: Instant): void {
-    // When the whole cluster fails, its instances notice that one after another. So the new instance must
-    // prove that it stays ready.
+    // When the whole cluster fails, its instances notice the failure one after another. So the newly selected instance must prove that it stays ready.
     this.selector.checkHealth(current);
     this.#sendTrialRead(former, current);
     if (current.isFailing(now)) former.cancelFailover();
@@ -120,32 +109,26 @@ export class InFlightRequests {
     if (former.replacedForMs(now) < ABANDON_AFTER_MS) return;
 
     this.#copyReadsTo(current);
-    // Nobody knows which instance has a write that went to the queue group, so it may be at a healthy one.
+    // A write that was sent to the queue group is not abandoned. The broker chose its receiver, which may be a healthy instance.
     if (former.id === this.groupSubject) return;
     for (const request of [...former.inFlight.keys()])
       if (request.options.isWrite !== false) this.#settle(request, { kind: "no-answer", why: "abandoned" });
   }
 
-  /**
-   * Copies one small read to `current`, unless one is in flight there already. If it succeeds, the other
-   * reads follow.
-   */
+  /** Tests the selected instance (`current`) with a copy of one small read that is in flight at `former`, unless such a copy is in flight already. If that read succeeds, the other reads are copied too. */
   #sendTrialRead(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>): void {
     if ([...former.inFlight.keys()].some((request) => current.inFlight.has(request))) return;
-    const read = this.#readsToCopy(former, current).find(isSmall);
+    const read = this.#readsToCopy(former, current).find(isSmallEnoughForTrialRead);
     if (read !== undefined) this.send(read, current);
   }
 
-  /**
-   * Sends the in-flight reads of all worse instances to `target`. Those instances may only be slow, so each
-   * read stays in flight there too.
-   */
+  /** Sends `target` a copy of each read that is in flight at a less healthy instance. That instance may only be slow, so the original read stays in flight too. */
   #copyReadsTo(target: Instance<RoutedRequest>): void {
     for (const source of [...this.selector.instances.values()])
       for (const read of this.#readsToCopy(source, target)) this.send(read, target);
   }
 
-  /** Returns the in-flight reads of `source` that `target` would serve better, and has not been sent yet. */
+  /** Returns the in-flight reads of `source` that have not been sent to `target` yet. Returns none unless `target` is healthier than `source`. */
   #readsToCopy(source: Instance<RoutedRequest>, target: Instance<RoutedRequest>): RoutedRequest[] {
     if (target.subjectState === "gone" || this.host.isClosed()) return [];
     if (!target.isBetterThan(source, this.#now)) return [];
@@ -155,6 +138,6 @@ export class InFlightRequests {
   }
 }
 
-function isSmall({ payload }: RoutedRequest): boolean {
+function isSmallEnoughForTrialRead({ payload }: RoutedRequest): boolean {
   return payload!.length <= TRIAL_READ_BYTES_MAX;
 }

@@ -26,7 +26,7 @@ export interface InstanceChoiceOptions
 export class InstanceChoice implements Pick<Transport, "request"> {
   /** The routes, by the subject of their queue group. */
   readonly #routes = new Map<string, Route>();
-  readonly #shared: ProberDependencies;
+  readonly #sharedProberDependencies: ProberDependencies;
   #isStopped = false;
 
   constructor(
@@ -34,13 +34,13 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     private readonly transport: Pick<Transport, "request" | "status" | "onStatus">,
     clock: Clock,
   ) {
-    this.#shared = { transport, clock, reachable: new Map(), onProbeResult: options.onProbeResult };
-    // The next broker may reach other instances, and the next login may have other permissions.
+    this.#sharedProberDependencies = { transport, clock, reachable: new Map(), onProbeResult: options.onProbeResult };
+    // After a disconnect, all routes are dropped. The next broker may reach other service instances, and the next login may have other permissions.
     transport.onStatus((status) => {
       if (status === "connected") return;
       const routes = [...this.#routes.values()];
       this.#routes.clear();
-      this.#shared.reachable.clear();
+      this.#sharedProberDependencies.reachable.clear();
       for (const route of routes) route.close();
     });
   }
@@ -57,30 +57,21 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     else route.request(payload, options, callback);
   }
 
-  /**
-   * Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty
-   * response.
-   */
+  /** Selects a service instance for `subject` ahead of the first request. `done` gets an empty response on success, and otherwise the failure that a request would have got. */
   prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
     const route = this.#getOrCreateRoute(subject);
     if (route === undefined) done({ kind: "not-sent" });
     else route.request(undefined, { timeoutMs, isWrite: false }, done);
   }
 
-  /**
-   * Called when the broker has refused a message to `subject`. Returns true if that was a probe, or went to
-   * an instance subject.
-   */
+  /** Handles the broker's permission error for a message to `subject`. Returns true if the denied message was a probe, or was addressed to the subject of a single instance. */
   handleDenial(subject: string): boolean {
     const groupSubject = groupSubjectOf(subject);
     if (groupSubject === undefined) return this.#routes.get(subject)?.handleGroupDenial() === true;
     return this.#routes.get(groupSubject)?.handleInstanceDenial(inboxOf(subject)) === true;
   }
 
-  /**
-   * Sends the queued requests and all later ones without a probe, because the probe's response would come
-   * after the connection was closed.
-   */
+  /** Prepares for shutdown: sends the queued requests, and all later requests, without waiting for a probe. The probe's response would arrive only after the connection has closed. */
   stop(): void {
     this.#isStopped = true;
     for (const route of this.#routes.values()) route.stop();
@@ -89,7 +80,7 @@ export class InstanceChoice implements Pick<Transport, "request"> {
   #getOrCreateRoute(subject: string): Route | undefined {
     if (this.transport.status !== "connected") return undefined;
     if (!this.#routes.has(subject) && !this.#isStopped)
-      this.#routes.set(subject, new Route(subject, this.options, this.#shared));
+      this.#routes.set(subject, new Route(subject, this.options, this.#sharedProberDependencies));
     return this.#routes.get(subject);
   }
 }

@@ -12,14 +12,14 @@ import { Instance } from "./instance";
 import { Prober, type DiscoveryListener, type ProberDependencies } from "./prober";
 import { isUndelivered, type RoutedRequest } from "./routed-request";
 
-/** What the selector needs from its route. */
+/** The callbacks that `InstanceSelector` needs from the `Route` that owns it. */
 export interface SelectorHost {
   readonly hasQueuedRequests: () => boolean;
   /** Called when `instance` has responded to a health check. */
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
-  /** Called when `instance` was selected, also if it was selected before. */
+  /** Called each time `instance` is selected, even if it was the selected instance already. */
   readonly onSelected: (instance: Instance<RoutedRequest>) => void;
-  /** Called when no instance can be found. The queued requests would fail with the same result. */
+  /** Called when a discovery probe has failed with `result`, so that no instance can be found. The queued requests would fail with the same result. */
   readonly onSearchFailed: (result: RequestResult) => void;
 }
 
@@ -27,7 +27,7 @@ type Selection =
   | { readonly kind: "none" }
   | { readonly kind: "selected"; readonly instance: Instance<RoutedRequest>; readonly since: Instant };
 
-/** A search lasts from the first need for another instance until a ready one is selected. */
+/** The state of the search for a healthy service instance. A search starts when another instance is first needed, and ends when a ready instance is selected. */
 type Search = { readonly kind: "idle" } | ActiveSearch;
 
 interface ActiveSearch {
@@ -41,29 +41,16 @@ const NO_SEARCH: Search = { kind: "idle" };
 
 /** The shortest time between two health checks of an instance. */
 const CHECK_INTERVAL_MIN_MS = 500;
-/**
- * How often an instance is checked while it gets requests. Quick responses don't show that it is ready,
- * because they may be refusals inside a batch.
- */
+/** The interval between health checks of an instance that is getting requests. Quick responses alone don't show that the instance is ready, because a response to a batch may contain only rejections. */
 const CHECK_INTERVAL_IN_USE_MS = 1000;
-/** The time between two rounds of a search. */
+/** The backoff between two rounds of discovery probes during a search for a healthy instance. */
 const ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
-/**
- * The number of rounds that almost certainly find a healthy instance. If one of two instances fails, they all
- * miss the other in 1 of 4,000 cases.
- */
-const QUICK_ROUNDS = 4;
+/** The number of probe rounds after which a healthy instance has almost certainly been found. If one of two instances has failed, the chance that all 12 probes miss the healthy instance is 1 in 2^12, or about 1 in 4,000. */
+const SUFFICIENT_PROBE_ROUNDS = 4;
 const PROBES_PER_ROUND = 3;
-/**
- * Limits the backoff for a while if the selected instance is unresponsive. Its broker may be frozen, with all
- * other instances. They come back through other brokers after a second or two, and most probes still go to
- * their old subscriptions.
- */
+/** While the selected instance is unresponsive, the backoff between probe rounds is capped at `maxMs` for the first `durationMs` of the search. The instance's broker may be frozen, along with all other instances on that broker. Those instances reconnect to other brokers after a second or two, but most probes still go to their old subscriptions. */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
-/**
- * The time after which a client looks for another instance, by the state of the selected one. An instance
- * subject is valid for longer.
- */
+/** How long a client stays with the selected instance before it probes for another one, for each state that the instance can report. The subject that addresses a single instance stays valid for longer than these times. */
 const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
   ready: 5000,
   spread: 20,
@@ -71,10 +58,7 @@ const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
 };
 
 export class InstanceSelector {
-  /**
-   * The selected instance, and former ones that still have requests in flight. The key is an instance's id
-   * and connection.
-   */
+  /** The selected instance, and formerly selected instances that still have requests in flight. The key is made of the instance's id and its connection. */
   readonly #instances = new Map<string, Instance<RoutedRequest>>();
   readonly #prober: Prober;
   #selection: Selection = { kind: "none" };
@@ -86,30 +70,27 @@ export class InstanceSelector {
     private readonly host: SelectorHost,
     private readonly dependencies: ProberDependencies,
   ) {
-    this.#prober = new Prober(groupSubject, this.#discoveryListener(), dependencies);
+    this.#prober = new Prober(groupSubject, this.#createDiscoveryListener(), dependencies);
   }
 
   get instances(): ReadonlyMap<string, Instance<RoutedRequest>> {
     return this.#instances;
   }
 
-  /** The selected instance, unless its subject is gone. */
+  /** The selected instance, or `undefined` if there is none or its subject has expired or is unreachable. */
   get current(): Instance<RoutedRequest> | undefined {
     const selection = this.#selection;
     if (selection.kind === "none" || selection.instance.subjectState === "gone") return undefined;
     return selection.instance;
   }
 
-  /**
-   * Returns the instance to use when there is no time for a probe. That is the queue group if the selected
-   * instance's subject may have expired.
-   */
+  /** Returns the instance to use when there is no time for a probe. If the selected instance's subject may have expired, returns a stand-in that addresses the whole queue group. */
   fallbackInstance(): Instance<RoutedRequest> {
-    const isRecent = this.#selectedForMs(this.#now) < REBALANCE_AFTER_MS.ready;
-    return (isRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject);
+    const isSelectionRecent = this.#selectedForMs(this.#now) < REBALANCE_AFTER_MS.ready;
+    return (isSelectionRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject);
   }
 
-  /** Returns how long the active search has lasted, or 0 if there is none. */
+  /** Returns how long the current search for a healthy instance has lasted, or 0 if no search is active. */
   searchDurationMs(): number {
     const now = this.#now;
     return now - (this.#activeSearch?.since ?? now);
@@ -121,12 +102,12 @@ export class InstanceSelector {
     if (uncheckedForMs >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
     if (instance.state === "unready") return this.searchIfNeeded();
     if (!this.#isRebalanceDue(instance, now)) return;
-    // A discovery probe may be lost, or find an unready instance. Then the next one follows soon.
+    // A discovery probe may be lost, or may find an unready instance. So the probe is repeated at a short interval.
     const intervalMs = Math.min(REBALANCE_AFTER_MS[instance.state], CHECK_INTERVAL_MIN_MS);
     if (now - this.#lastDiscoveryAt >= intervalMs) this.#discover();
   }
 
-  /** Sends a health check to `instance`, unless it has just had one. */
+  /** Sends a health check to `instance`, unless the previous check was less than `CHECK_INTERVAL_MIN_MS` ago. */
   checkHealth(instance: Instance<RoutedRequest>): void {
     const sentAt = this.#now;
     const { subject } = instance;
@@ -163,18 +144,14 @@ export class InstanceSelector {
     const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
     search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.rounds), maxDelayMs);
 
-    // If the instance still responds after the quick rounds, all others are unready too, because the cluster
-    // itself fails.
-    const isClusterFailing = search.rounds > QUICK_ROUNDS && current?.isUnresponsive(now) === false;
+    // If several probe rounds have found no ready instance while the selected instance still responds, then all instances are unready: the cluster itself is failing, and extra probes would not help.
+    const isClusterFailing = search.rounds > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
     const isUrgent = (hasStuckRequests || search.rounds > 1) && !isClusterFailing;
     const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
 
-  /**
-   * Handles a permission error for the group's subject. Returns true if a discovery probe has caused it.
-   * Later requests then go to the group, so that the broker denies them too, and their callers get the error.
-   */
+  /** Handles a permission error for the queue group's subject. Returns true if a discovery probe caused the error. Later requests are then sent straight to the queue group, so that the broker denies them too and their callers get the error. */
   handleGroupDenial(): boolean {
     if (!this.#prober.handleDenial()) return false;
     this.#select(this.#registerGroup(this.#now));
@@ -186,10 +163,10 @@ export class InstanceSelector {
    * that instance.
    */
   handleInstanceDenial(id: string): boolean {
-    const isKnown =
+    const wasInstanceAddressed =
       this.#prober.isTesting(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
-    if (isKnown) this.#prober.markUnreachable(id);
-    return isKnown;
+    if (wasInstanceAddressed) this.#prober.markUnreachable(id);
+    return wasInstanceAddressed;
   }
 
   /** Stops the health checks, and ignores the responses to earlier probes. */
@@ -201,10 +178,7 @@ export class InstanceSelector {
     return this.dependencies.clock.now();
   }
 
-  /**
-   * The search, unless its next round is long overdue. A search outlasts short pauses, because calls that
-   * find no leader are retried after a delay. A new search for each retry would never back off.
-   */
+  /** The current search for a healthy instance, or `undefined` if its next probe round is long overdue. A search survives short pauses without requests, because calls that find no leader are retried after a delay. If each retry started a new search, the probes would never back off. */
   get #activeSearch(): ActiveSearch | undefined {
     const now = this.#now;
     const search = this.#search;
@@ -231,15 +205,15 @@ export class InstanceSelector {
     this.#prober.discover();
   }
 
-  #discoveryListener(): DiscoveryListener {
-    // The group is the last resort, because the broker may give its requests to an unresponsive instance.
+  #createDiscoveryListener(): DiscoveryListener {
+    // Sending to the whole queue group is the last resort, because the broker may deliver such requests to an unresponsive instance.
     const onGroupFound = (sentAt: Instant): void => {
       const { current } = this;
       if (current === undefined || current.id === this.groupSubject || current.isFailing(this.#now))
         this.#selectIfBetter(this.#registerGroup(sentAt));
     };
     return {
-      onInstanceFound: (id, info, sentAt) => this.#selectIfBetter(this.#register(id, info, sentAt)),
+      onInstanceFound: (id, info, sentAt) => this.#selectIfBetter(this.#registerInstance(id, info, sentAt)),
       onGroupFound,
       onUnreachable: (id) => {
         for (const instance of this.#findById(id)) instance.subjectState = "gone";
@@ -261,10 +235,10 @@ export class InstanceSelector {
    * Adds or updates an instance that has responded to a discovery probe, and forgets the instances that are
    * no longer in use.
    */
-  #register(id: string, info: InstanceInfo, sentAt: Instant): Instance<RoutedRequest> {
+  #registerInstance(id: string, info: InstanceInfo, sentAt: Instant): Instance<RoutedRequest> {
     const selected = this.#selection.kind === "selected" ? this.#selection.instance : undefined;
-    for (const [key, other] of this.#instances)
-      if (other !== selected && other.inFlight.size === 0) this.#instances.delete(key);
+    for (const [key, knownInstance] of this.#instances)
+      if (knownInstance !== selected && knownInstance.inFlight.size === 0) this.#instances.delete(key);
     const key = `${id} ${info.connection}`;
     const instance = this.#instances.get(key) ?? new Instance<RoutedRequest>(id, info.subject);
     this.#instances.set(key, instance);
@@ -273,13 +247,10 @@ export class InstanceSelector {
     return instance;
   }
 
-  /**
-   * Registers the queue group as one instance, with its subject as its id. It stands for all instances whose
-   * own subjects can't be reached.
-   */
+  /** Registers the whole queue group as a pseudo-instance, whose id is the group's subject. The pseudo-instance stands for all instances that this client can't address directly. */
   #registerGroup(sentAt: Instant): Instance<RoutedRequest> {
     const subject = this.groupSubject;
-    return this.#register(subject, { state: "ready", subject, connection: "" }, sentAt);
+    return this.#registerInstance(subject, { state: "ready", subject, connection: "" }, sentAt);
   }
 
   #selectIfBetter(candidate: Instance<RoutedRequest>): void {

@@ -2,16 +2,9 @@ import type { Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/**
- * A request is sent at once only if its instance has responded within this time. So an idle client loses no
- * write to an instance that hangs.
- */
+/** A request is sent without a prior probe only if the selected instance has responded within this time. So a client that was idle doesn't lose a write to an instance that hangs. */
 const RECENT_RESPONSE_MS = 1000;
-/**
- * A response counts as recent only if its request was sent within this time. The response may have waited in
- * the socket while this process paused, and the broker may have closed the connection since. A member's
- * broker does so after some seconds without a pong.
- */
+/** A response counts as recent only if its request was sent within this time. An older response may have waited in the socket while this process was paused, and the broker may have closed the connection since. (A broker embedded in a member closes a connection after some seconds without a PONG.) */
 const RECENT_REQUEST_MS = 2000;
 /** An instance is unresponsive if it sends no response at all for this long after a health check. */
 const UNRESPONSIVE_MS = 400;
@@ -25,16 +18,13 @@ type Liveness =
 /** Whether the in-flight requests of the instance are failing over to another one. */
 type Failover =
   | { readonly kind: "none" }
-  /** The selected instance has been healthy, and better than this one, since `since`. */
+  /** Another instance is selected, and has been healthier than this instance since the time `since`. */
   | { readonly kind: "replaced"; readonly since: Instant };
 
 const RESPONDED: Liveness = { kind: "responded" };
 const NO_FAILOVER: Failover = { kind: "none" };
 
-/**
- * What a client knows of one instance of a service. Its states are independent: each of them can change while
- * the others stay.
- */
+/** A client's view of one instance of a service: its reported readiness, the validity of its subject, its liveness and its failover state. These four states change independently of each other. */
 export class Instance<Request> {
   /** The requests that await a response from this instance, with the time of sending, oldest first. */
   readonly inFlight = new Map<Request, Instant>();
@@ -49,8 +39,8 @@ export class Instance<Request> {
   #liveness = RESPONDED;
   #failover = NO_FAILOVER;
   #lastResponseAt = -Infinity;
-  /** When the newest request that got a response was sent. */
-  #lastRespondedSentAt = -Infinity;
+  /** The send time of the newest request that has got a response. */
+  #newestAnsweredRequestSentAt = -Infinity;
 
   constructor(
     readonly id: string,
@@ -70,7 +60,7 @@ export class Instance<Request> {
 
   recordResponse(sentAt: Instant, now: Instant): void {
     this.#lastResponseAt = now;
-    this.#lastRespondedSentAt = Math.max(this.#lastRespondedSentAt, sentAt);
+    this.#newestAnsweredRequestSentAt = Math.max(this.#newestAnsweredRequestSentAt, sentAt);
     this.#liveness = RESPONDED;
   }
 
@@ -79,10 +69,7 @@ export class Instance<Request> {
     if (this.#liveness.kind === "responded") this.#liveness = { kind: "awaiting-response", since: now };
   }
 
-  /**
-   * Records that a message to `subject` has reached no service. That is ignored if the instance has a newer
-   * subject by now.
-   */
+  /** Records that a message to `subject` has not reached any service. Does nothing if the instance has reported a newer subject since. */
   recordUndelivered(subject: string): void {
     if (subject === this.subject) this.subjectState = "gone";
   }
@@ -95,14 +82,14 @@ export class Instance<Request> {
     this.#failover = NO_FAILOVER;
   }
 
-  /** Returns how long the instance has been replaced, or 0 if it isn't. */
+  /** Returns how long ago a healthier instance replaced this one, or 0 if no failover is in progress. */
   replacedForMs(now: Instant): number {
     return this.#failover.kind === "replaced" ? now - this.#failover.since : 0;
   }
 
   hasRespondedRecently(now: Instant): boolean {
     return (
-      now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastRespondedSentAt < RECENT_REQUEST_MS
+      now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#newestAnsweredRequestSentAt < RECENT_REQUEST_MS
     );
   }
 

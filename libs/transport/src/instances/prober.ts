@@ -6,43 +6,35 @@ import type { Headers, RequestResult, Transport } from "../transport";
 export interface ProberDependencies {
   readonly transport: Pick<Transport, "request">;
   readonly clock: Clock;
-  /**
-   * Whether this connection may send to the inbox of an instance, and when that was learned. The probers of
-   * all subjects share it.
-   */
+  /** For each instance inbox: whether this connection can send to the inbox, and when that was learned. The probers of all subjects share this map. */
   readonly reachable: Map<string, { readonly isReachable: boolean; readonly at: Instant }>;
   /** Called for each probe that is answered or denied. */
   readonly onProbeResult?: ((headers: Headers | undefined) => void) | undefined;
 }
 
-/** Gets the results of discovery probes. An instance's id is its inbox. */
+/** Receives the results of discovery probes. The id of a service instance is its inbox prefix. */
 export interface DiscoveryListener {
   readonly onInstanceFound: (id: string, info: InstanceInfo, sentAt: Instant) => void;
   /** Called if the instance that has responded can be reached only through the queue group. */
   readonly onGroupFound: (sentAt: Instant) => void;
   readonly onUnreachable: (id: string) => void;
-  /** Called if the probe has failed. A request would have failed in the same way, so it needn't wait. */
+  /** Called if a discovery probe has failed. The queued requests would fail in the same way, so they need not wait any longer. */
   readonly onFailure: (result: RequestResult) => void;
 }
 
-/** The timeout of a probe. It is long, because on a slow link even a late response counts. */
-const TIMEOUT_MS = 30_000;
-/** How long it is remembered whether an inbox can be reached. After that, the client tests it again. */
+/** The timeout of a probe. The timeout is long, because on a slow link even a late response is useful. */
+const PROBE_TIMEOUT_MS = 30_000;
+/** How long the client caches whether an instance's inbox is reachable. After this time, the client tests the inbox again. */
 const REACHABILITY_TTL_MS = 60_000;
 
 /**
- * Sends the probes for one subject of a queue group. No service sees them, and the transport of every release
- * answers them.
+ * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers a probe itself, in every release, so the service never sees the probe.
  *
- * A user's permissions, an import or a leaf node may keep messages from an inbox. So an instance counts as
- * found only when a probe to its own subject has been answered.
+ * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an instance counts as found only when a probe to the instance's own subject has been answered.
  */
 export class Prober {
-  /**
-   * The instances whose own subject is being tested, with the number of discovery probes that were sent
-   * before that test.
-   */
-  readonly #underTest = new Map<string, number>();
+  /** The instances whose own subject is being tested for reachability, by id. The value is the number of discovery probes that had been sent when the test started. */
+  readonly #reachabilityTests = new Map<string, number>();
   #discoveryCount = 0;
   #pendingDiscoveries = 0;
   #isClosed = false;
@@ -60,12 +52,12 @@ export class Prober {
   /** Sends a discovery probe: a probe to the queue group, for which the broker picks a random instance. */
   discover(): void {
     this.#discoveryCount += 1;
-    const number = this.#discoveryCount;
+    const discoveryNumber = this.#discoveryCount;
     const sentAt = this.dependencies.clock.now();
     this.#pendingDiscoveries += 1;
     this.probe(this.groupSubject, (result, info) => {
       this.#pendingDiscoveries = Math.max(0, this.#pendingDiscoveries - 1);
-      if (result.kind === "answer") this.#handleDiscovery(info, number, sentAt);
+      if (result.kind === "answer") this.#handleDiscovery(info, discoveryNumber, sentAt);
       else if (result.kind === "no-responders") this.listener.onFailure(result);
       else if (result.kind === "not-sent" || result.why !== "timeout")
         this.listener.onFailure({ kind: "not-sent" });
@@ -74,21 +66,18 @@ export class Prober {
 
   probe(subject: string, done: (result: RequestResult, info: InstanceInfo | undefined) => void): void {
     const { transport, onProbeResult, reachable, clock } = this.dependencies;
-    const { headers, read } = newProbe();
-    transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers }, (result) => {
+    const { headers, read: readInstanceInfo } = newProbe();
+    transport.request(subject, EMPTY_BYTES, { timeoutMs: PROBE_TIMEOUT_MS, headers }, (result) => {
       if (this.#isClosed) return;
       if (result.kind !== "answer") return done(result, undefined);
       onProbeResult?.(result.headers);
       if (subject !== this.groupSubject)
         reachable.set(inboxOf(subject), { isReachable: true, at: clock.now() });
-      done(result, read(result.headers));
+      done(result, readInstanceInfo(result.headers));
     });
   }
 
-  /**
-   * Called when the broker has denied the subject of the group. Returns true if a discovery probe may have
-   * caused that.
-   */
+  /** Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe may have caused the error. */
   handleDenial(): boolean {
     if (this.#pendingDiscoveries === 0) return false;
     this.#pendingDiscoveries -= 1;
@@ -97,11 +86,11 @@ export class Prober {
   }
 
   isTesting(id: string): boolean {
-    return this.#underTest.has(id);
+    return this.#reachabilityTests.has(id);
   }
 
   markUnreachable(id: string): void {
-    this.#underTest.delete(id);
+    this.#reachabilityTests.delete(id);
     this.dependencies.reachable.set(id, { isReachable: false, at: this.dependencies.clock.now() });
     this.listener.onUnreachable(id);
   }
@@ -111,7 +100,7 @@ export class Prober {
     this.#isClosed = true;
   }
 
-  #handleDiscovery(info: InstanceInfo | undefined, number: number, sentAt: Instant): void {
+  #handleDiscovery(info: InstanceInfo | undefined, discoveryNumber: number, sentAt: Instant): void {
     if (info === undefined) return this.listener.onGroupFound(sentAt);
     const { reachable, clock } = this.dependencies;
     for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABILITY_TTL_MS) reachable.delete(id);
@@ -119,18 +108,17 @@ export class Prober {
     const isReachable = reachable.get(id)?.isReachable;
     if (isReachable === true) return this.listener.onInstanceFound(id, info, sentAt);
     if (isReachable === false) return this.listener.onGroupFound(sentAt);
-    const testedAfter = this.#underTest.get(id);
-    if (testedAfter === undefined) this.#testReachability(id, info.subject);
-    // Messages keep their order. So the test was dropped if its instance responds to a later discovery probe
-    // first.
-    else if (number > testedAfter) this.markUnreachable(id);
+    const discoveryCountAtTestStart = this.#reachabilityTests.get(id);
+    if (discoveryCountAtTestStart === undefined) this.#testReachability(id, info.subject);
+    // Messages keep their order. So if the instance responds to a later discovery probe before it responds to the reachability test, the test message was dropped.
+    else if (discoveryNumber > discoveryCountAtTestStart) this.markUnreachable(id);
   }
 
   #testReachability(id: string, subject: string): void {
     const sentAt = this.dependencies.clock.now();
-    this.#underTest.set(id, this.#discoveryCount);
+    this.#reachabilityTests.set(id, this.#discoveryCount);
     this.probe(subject, (result, info) => {
-      this.#underTest.delete(id);
+      this.#reachabilityTests.delete(id);
       if (result.kind === "no-responders") this.markUnreachable(id);
       else if (info !== undefined) this.listener.onInstanceFound(id, info, sentAt);
     });

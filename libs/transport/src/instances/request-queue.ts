@@ -8,7 +8,7 @@ export interface RequestQueueOptions {
    * Default: at its timeout.
    */
   readonly queueTimeoutMs?: number;
-  /** Returns the "not-sent" result for such a request, with its reason. */
+  /** Creates the "not-sent" result, including a reason, for a request that has exceeded `queueTimeoutMs`. */
   readonly queueTimeoutResult?: (subject: string) => RequestResult;
 }
 
@@ -35,7 +35,7 @@ export class RequestQueue {
     return earliest;
   }
 
-  /** Returns the time at which the request expires. */
+  /** Queues the request, and returns the time at which it expires. */
   add(request: RoutedRequest, now: Instant): Instant {
     const { queueTimeoutMs } = this.options;
     const remainingMs = request.deadline - now;

@@ -35,11 +35,11 @@ type RouteState =
   /** The connection is lost. Nothing is sent any more. */
   | "closed";
 
-/** How often queued and in-flight requests are looked at. */
+/** The interval at which a route checks its queued and in-flight requests for timeouts. */
 const TICK_MS = 100;
-/** How long a search may delay writes. After that, they go to the unready instance. */
+/** How long writes wait for the search to find a ready instance. After this time, writes are sent to the selected instance although it is unready. */
 const WAIT_FOR_READY_MS = 400;
-/** gRPC's status code. */
+/** The gRPC status code INVALID_ARGUMENT. */
 const INVALID_ARGUMENT = 3;
 
 export class Route {
@@ -103,8 +103,8 @@ export class Route {
       hasQueuedRequests: () => this.#queue.size > 0,
       isClosed: () => this.#state === "closed",
       retry: (request) => this.#dispatch(request),
-      scheduleMonitoring: (at) => {
-        if (this.#state === "running") this.#timer.fireBy(at);
+      scheduleMonitoring: (deadline) => {
+        if (this.#state === "running") this.#timer.fireBy(deadline);
       },
       onResponsive: (instance) => this.#flushQueue(instance),
       onSelected: (instance) => {
@@ -147,14 +147,14 @@ export class Route {
     const now = this.#now;
     const expiresAt = this.#queue.add(request, now);
     this.#timer.fireBy(Math.min(expiresAt, now + TICK_MS));
-    // Only the first queued request causes probes. The timer sends the later ones.
+    // Only the first queued request triggers probes at once. Further probes are sent by the timer.
     if (this.#queue.size > 1) return;
     const { current } = this.#selector;
     if (current !== undefined) this.#selector.checkHealth(current);
     this.#selector.searchIfNeeded();
   }
 
-  /** Sends the queued requests to `instance`, which has just responded, if it is the selected one. */
+  /** Called when `instance` has just responded. If it is the selected instance, sends it the queued requests. */
   #flushQueue(instance: Instance<RoutedRequest>): void {
     if (instance !== this.#selector.current) return;
     for (const request of this.#queue.toArray()) {
@@ -163,10 +163,7 @@ export class Route {
     }
   }
 
-  /**
-   * Sends a request that was queued. Its caller has returned by now, so the exception for a request that is
-   * too large becomes an error response.
-   */
+  /** Sends a request that was queued. If the request is too large, the transport throws. The original caller has returned by now and can't catch the exception, so the caller's callback gets an error response. */
   #sendQueued(request: RoutedRequest, instance: Instance<RoutedRequest>): void {
     if (this.#now >= request.deadline) return request.callback({ kind: "not-sent" });
     try {

@@ -4,7 +4,7 @@ import type { Headers, RequestOptions, RequestResult } from "../transport";
 import type { Instance } from "./instance";
 
 export interface InstanceRequestOptions extends RequestOptions {
-  /** Only a request with `false` may reach several instances. */
+  /** False marks the request as a read, which may be sent to several instances. Any other request is treated as a write, and reaches at most one instance. */
   readonly isWrite?: boolean;
 }
 
@@ -29,7 +29,7 @@ export function emptyResponse(headers: Headers | undefined): RequestResult {
   return { kind: "answer", payload: EMPTY_BYTES, headers };
 }
 
-/** True if a message to an instance subject has certainly reached no service. */
+/** True if `result` proves that a message to the subject of a single instance did not reach any service. */
 export function isUndelivered(result: RequestResult): boolean {
   return result.kind === "answer"
     ? result.headers?.[INSTANCE_HEADER] === GONE

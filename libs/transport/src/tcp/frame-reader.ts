@@ -11,30 +11,26 @@ export const FRAME_BYTES_MAX = 65 * 1024 * 1024;
 /** The largest buffer that is reused for the next message. */
 const REUSED_BUFFER_BYTES_MAX = 1024 * 1024;
 
-/** The other side doesn't follow the format of messages. */
+/** The peer has sent bytes that violate the frame format. */
 export class FrameError extends RangeError {
   override readonly name = "FrameError";
   readonly code = "frame";
 }
 
-/**
- * Finds the messages in the bytes of a connection. Payloads are views that are valid until `receive` returns.
- */
+/** Splits the byte stream of a TCP connection into messages. A payload is a view into a buffer, and is valid only until `receive` returns. */
 export class FrameReader {
   /** The buffer for a message that has arrived only in part. */
-  #partial: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
-  #partialBytes = 0;
-  /**
-   * The subject of the last message. The next message usually has the same, which then needs no new string.
-   */
+  #partialFrame: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
+  #partialFrameBytes = 0;
+  /** The subject of the previous message. The next message usually has the same subject, and then reuses this string. */
   #lastSubject = "";
 
   constructor(private readonly receive: LinkReceiver) {}
 
   /** @throws {FrameError} */
   read(bytes: Buffer): void {
-    let offset = this.#partialBytes === 0 ? 0 : this.#continuePartial(bytes);
-    while (this.#partialBytes === 0 && bytes.length - offset >= LENGTH_BYTES) {
+    let offset = this.#partialFrameBytes === 0 ? 0 : this.#continuePartial(bytes);
+    while (this.#partialFrameBytes === 0 && bytes.length - offset >= LENGTH_BYTES) {
       const end = offset + LENGTH_BYTES + readFrameLength(bytes, offset);
       if (end > bytes.length) break;
       this.#deliver(bytes, offset, end);
@@ -43,38 +39,35 @@ export class FrameReader {
     if (offset < bytes.length) this.#append(bytes, offset, bytes.length);
   }
 
-  /**
-   * Adds bytes to the partial message, and delivers it if it is complete. Returns how many of the bytes
-   * belong to it.
-   */
+  /** Appends bytes to the partially received message, and delivers the message once it is complete. Returns the number of bytes consumed. */
   #continuePartial(bytes: Buffer): number {
-    const missing = Math.max(0, LENGTH_BYTES - this.#partialBytes);
-    const head = Math.min(missing, bytes.length);
-    this.#append(bytes, 0, head);
-    if (this.#partialBytes < LENGTH_BYTES) return head;
-    const length = LENGTH_BYTES + readFrameLength(this.#partial, 0);
-    const bodyBytes = Math.min(length - this.#partialBytes, bytes.length - head);
-    if (length > this.#partial.length) this.#grow(length);
-    this.#append(bytes, head, head + bodyBytes);
-    if (this.#partialBytes === length) {
-      const frame = this.#partial;
-      this.#partialBytes = 0;
-      this.#deliver(frame, 0, length);
-      if (frame.length > REUSED_BUFFER_BYTES_MAX) this.#partial = Buffer.allocUnsafeSlow(64 * 1024);
+    const missingLengthBytes = Math.max(0, LENGTH_BYTES - this.#partialFrameBytes);
+    const lengthPrefixBytes = Math.min(missingLengthBytes, bytes.length);
+    this.#append(bytes, 0, lengthPrefixBytes);
+    if (this.#partialFrameBytes < LENGTH_BYTES) return lengthPrefixBytes;
+    const frameBytes = LENGTH_BYTES + readFrameLength(this.#partialFrame, 0);
+    const bodyBytes = Math.min(frameBytes - this.#partialFrameBytes, bytes.length - lengthPrefixBytes);
+    if (frameBytes > this.#partialFrame.length) this.#growPartialFrame(frameBytes);
+    this.#append(bytes, lengthPrefixBytes, lengthPrefixBytes + bodyBytes);
+    if (this.#partialFrameBytes === frameBytes) {
+      const frame = this.#partialFrame;
+      this.#partialFrameBytes = 0;
+      this.#deliver(frame, 0, frameBytes);
+      if (frame.length > REUSED_BUFFER_BYTES_MAX) this.#partialFrame = Buffer.allocUnsafeSlow(64 * 1024);
     }
-    return head + bodyBytes;
+    return lengthPrefixBytes + bodyBytes;
   }
 
   #append(bytes: Buffer, from: number, to: number): void {
-    if (this.#partialBytes + to - from > this.#partial.length) this.#grow(this.#partialBytes + to - from);
-    bytes.copy(this.#partial, this.#partialBytes, from, to);
-    this.#partialBytes += to - from;
+    if (this.#partialFrameBytes + to - from > this.#partialFrame.length) this.#growPartialFrame(this.#partialFrameBytes + to - from);
+    bytes.copy(this.#partialFrame, this.#partialFrameBytes, from, to);
+    this.#partialFrameBytes += to - from;
   }
 
-  #grow(bytes: number): void {
-    const larger = Buffer.allocUnsafeSlow(bytes);
-    this.#partial.copy(larger, 0, 0, this.#partialBytes);
-    this.#partial = larger;
+  #growPartialFrame(capacityBytes: number): void {
+    const larger = Buffer.allocUnsafeSlow(capacityBytes);
+    this.#partialFrame.copy(larger, 0, 0, this.#partialFrameBytes);
+    this.#partialFrame = larger;
   }
 
   #deliver(bytes: Buffer, start: number, end: number): void {
@@ -95,16 +88,16 @@ export class FrameReader {
   }
 
   #readSubject(bytes: Buffer, start: number, end: number): string {
-    const last = this.#lastSubject;
-    let index = end - start === last.length ? end - 1 : end;
+    const lastSubject = this.#lastSubject;
+    let index = end - start === lastSubject.length ? end - 1 : end;
     while (
       index >= start &&
       index < end &&
       bytes[index]! < 0x80 &&
-      bytes[index] === last.charCodeAt(index - start)
+      bytes[index] === lastSubject.charCodeAt(index - start)
     )
       index -= 1;
-    return index < start ? last : (this.#lastSubject = bytes.toString("utf8", start, end));
+    return index < start ? lastSubject : (this.#lastSubject = bytes.toString("utf8", start, end));
   }
 }
 

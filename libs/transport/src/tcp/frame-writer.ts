@@ -11,9 +11,9 @@ export const HEAD_BYTES = 4 + 2 + 2 + 4;
 const CHARACTER_BYTES_MAX = 3;
 
 /** The pool of write buffers, which all connections of the process share. */
-const chunks = new ChunkPool();
+const chunkPool = new ChunkPool();
 
-/** Writes messages to a socket. Those of one turn of the event loop share a system call. */
+/** Writes messages to a socket as frames. The messages of one turn of the event loop are batched into one system call. */
 export class FrameWriter {
   #chunk: Buffer | undefined;
   #usedBytes = 0;
@@ -27,8 +27,8 @@ export class FrameWriter {
     headers: Headers | undefined,
   ): void {
     const headerText = headers === undefined ? "" : JSON.stringify(headers);
-    const characters = subject.length + reply.length + headerText.length;
-    const bytesMax = HEAD_BYTES + characters * CHARACTER_BYTES_MAX + payload.length;
+    const characterCount = subject.length + reply.length + headerText.length;
+    const bytesMax = HEAD_BYTES + characterCount * CHARACTER_BYTES_MAX + payload.length;
     const isLarge = bytesMax > CHUNK_BYTES;
     if (isLarge || this.#usedBytes + bytesMax > CHUNK_BYTES) this.#writeChunk();
     const target = isLarge ? Buffer.allocUnsafe(bytesMax) : (this.#chunk ??= this.#startChunk());
@@ -52,7 +52,7 @@ export class FrameWriter {
 
   #startChunk(): Buffer {
     process.nextTick(this.#writeChunk);
-    return chunks.take();
+    return chunkPool.take();
   }
 
   readonly #writeChunk = (): void => {
@@ -60,7 +60,7 @@ export class FrameWriter {
     if (chunk === undefined) return;
     this.#chunk = undefined;
     this.socket.write(chunk.subarray(0, this.#usedBytes), (error) => {
-      if (error == null) chunks.release(chunk);
+      if (error == null) chunkPool.release(chunk);
     });
     this.#usedBytes = 0;
   };

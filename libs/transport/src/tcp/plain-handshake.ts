@@ -4,7 +4,7 @@ import { verifyProof, createProof } from "../direct/handshake";
 import type { ChannelSecret } from "../direct/peer-channels";
 
 const NONCE_BYTES = 24;
-/** A line of the handshake has an id, a random text and a proof at most. */
+/** The maximum length of a handshake line, which contains at most an id, a nonce and a proof of the key. */
 const LINE_BYTES_MAX = 256;
 
 /**
@@ -25,15 +25,15 @@ export async function dialPlainHandshake(socket: Socket, { id, key }: ChannelSec
 /**
  * The accepting side of {@link dialPlainHandshake}.
  *
- * @param keyOf Returns the key of an id, or `undefined` if it is unknown.
+ * @param findKey Returns the key of an id, or `undefined` if it is unknown.
  * @returns The id, or `undefined` if the other side doesn't know its key.
  */
 export async function acceptPlainHandshake(
   socket: Socket,
-  keyOf: (id: string) => Uint8Array | undefined,
+  findKey: (id: string) => Uint8Array | undefined,
 ): Promise<string | undefined> {
   const [id = "", peerNonce = ""] = (await readLine(socket)).split(" ");
-  const key = keyOf(id);
+  const key = findKey(id);
   if (key === undefined) return undefined;
   const ownNonce = randomBytes(NONCE_BYTES).toString("base64url");
   socket.write(`${ownNonce} ${createProof(key, `accepts ${peerNonce} ${ownNonce}`)}\n`);
@@ -44,24 +44,24 @@ export async function acceptPlainHandshake(
 function readLine(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
-    const end = (line: string): void => {
-      socket.off("readable", read).off("close", closed);
+    const finish = (line: string): void => {
+      socket.off("readable", readAvailableBytes).off("close", onClose);
       resolve(line);
     };
-    const closed = (): void => end("");
-    const read = (): void => {
+    const onClose = (): void => finish("");
+    const readAvailableBytes = (): void => {
       for (
         let byte = socket.read(1) as Buffer | null;
         byte !== null;
         byte = socket.read(1) as Buffer | null
       ) {
         const character = byte.toString("latin1");
-        if (character === "\n") return end(text);
+        if (character === "\n") return finish(text);
         text += character;
-        if (text.length > LINE_BYTES_MAX) return end("");
+        if (text.length > LINE_BYTES_MAX) return finish("");
       }
     };
-    socket.on("readable", read).once("close", closed);
-    read();
+    socket.on("readable", readAvailableBytes).once("close", onClose);
+    readAvailableBytes();
   });
 }

@@ -5,10 +5,10 @@ import type { PeerChannel } from "../direct/peer-channels";
 import { FrameError, FrameReader } from "./frame-reader";
 import { FrameWriter } from "./frame-writer";
 
-/** With more unsent bytes than this, messages go through the broker. */
+/** If the socket has buffered more unsent bytes than this, further messages go through the broker instead of this direct connection. */
 const UNSENT_BYTES_MAX = 32 * 1024 * 1024;
 
-/** A {@link PeerChannel} on a connection whose other end has proved who it is. */
+/** A {@link PeerChannel} over a TCP connection whose peer has been authenticated. */
 export class TcpChannel implements PeerChannel {
   readonly #writer: FrameWriter;
 
@@ -21,20 +21,20 @@ export class TcpChannel implements PeerChannel {
     return this.socket.writableLength > UNSENT_BYTES_MAX;
   }
 
-  attach(receive: LinkReceiver, ended: () => void): void {
+  attach(receive: LinkReceiver, onEnded: () => void): void {
     const { socket } = this;
     const reader = new FrameReader(receive);
     socket.on("data", (bytes: Buffer) => {
       try {
         reader.read(bytes);
       } catch (error) {
-        // An exception of a receiver ends the process, as with messages from the broker.
+        // An exception thrown by a message receiver crashes the process, just as it does for a message from the broker.
         if (!(error instanceof FrameError)) throw error;
         socket.destroy();
       }
     });
-    socket.once("close", ended);
-    if (socket.destroyed) process.nextTick(ended);
+    socket.once("close", onEnded);
+    if (socket.destroyed) process.nextTick(onEnded);
   }
 
   send(subject: string, payload: Uint8Array, reply: string | undefined, headers: Headers | undefined): void {

@@ -5,31 +5,29 @@ import { acceptPlainHandshake, dialPlainHandshake } from "./plain-handshake";
 import { TcpChannel } from "./tcp-channel";
 
 export interface TcpChannelsOptions {
-  /** Where this process listens. `undefined`: it doesn't. */
+  /** Where this process listens for direct connections. If `undefined`, the process doesn't listen. */
   readonly listen:
     | {
-        /** Default: the address from which it reaches its broker. */
+        /** The host to listen on. Default: the local address of this process's connection to its broker. */
         readonly host?: string | undefined;
         /** 0 selects any free port. */
         readonly port: number;
-        /** Default: encrypted if the connection to the broker is. */
+        /** Whether direct connections use TLS. Default: true if the connection to the broker is encrypted. */
         readonly isEncrypted?: boolean | undefined;
       }
     | undefined;
-  /**
-   * The hosts that others connect to. Default: the one it listens at, or from which it reaches its broker.
-   */
+  /** The hosts that peers are told to connect to. Default: the listen host, or, if that is a wildcard address, the local address of the connection to the broker. */
   readonly advertisedHosts?: readonly string[] | undefined;
 }
 
 export interface TcpChannelsDependencies {
-  /** Called if the process can't listen or accept a connection. Others then reach it through the broker. */
+  /** Called if the process can't listen, or can't accept a connection. Peers then reach this process through the broker. */
   readonly cannotListen: (error: Error) => void;
   /** Returns false if the process can't afford another connection. Default: all are admitted. */
   readonly admit?: (socket: Socket) => boolean;
 }
 
-interface ExpectedChannel {
+interface ExpectedIncomingChannel {
   readonly key: Uint8Array;
   readonly accepted: (channel: PeerChannel) => void;
 }
@@ -45,17 +43,15 @@ const TLS_OPTIONS = {
 } as const;
 /** The timeout of a handshake, which is enough for a slow network. */
 const HANDSHAKE_MS = 3000;
-/** The most incoming connections, which is more than a cluster has processes. Further ones are closed. */
+/** The maximum number of incoming connections, which exceeds the number of processes in any cluster. Further connections are closed. */
 const CONNECTIONS_MAX = 4096;
 
-/**
- * Opens and accepts direct connections over TCP. They are encrypted where the traffic through the brokers is.
- */
+/** Opens and accepts direct TCP connections between processes. By default, a direct connection is encrypted if the connection to the broker is encrypted. */
 export class TcpChannels implements PeerChannels {
-  readonly #expected = new Map<string, ExpectedChannel>();
+  readonly #expectedChannelsBySecretId = new Map<string, ExpectedIncomingChannel>();
   #server: Server | undefined;
   #addresses: readonly string[] = [];
-  /** True if this process reaches its broker on the same machine. */
+  /** True if this process is connected to its broker over loopback. */
   #isBrokerLocal = false;
 
   constructor(
@@ -73,7 +69,7 @@ export class TcpChannels implements PeerChannels {
     if (listen === undefined || this.#server !== undefined) return;
     const host = listen.host ?? localAddress;
     const scheme = (listen.isEncrypted ?? isEncrypted) ? "tls" : "tcp";
-    const server = (this.#server = scheme === "tls" ? this.#encryptedServer() : this.#plainServer());
+    const server = (this.#server = scheme === "tls" ? this.#createEncryptedServer() : this.#createPlainServer());
     server.maxConnections = CONNECTIONS_MAX;
     server.on("connection", (socket: Socket) => {
       if (this.dependencies.admit?.(socket) === false) socket.destroy();
@@ -88,9 +84,9 @@ export class TcpChannels implements PeerChannels {
     server.unref();
   }
 
-  expect({ id, key }: ChannelSecret, accepted: (channel: PeerChannel) => void): { cancel(): void } {
-    this.#expected.set(id, { key, accepted });
-    return { cancel: () => void this.#expected.delete(id) };
+  expect({ id, key }: ChannelSecret, onAccepted: (channel: PeerChannel) => void): { cancel(): void } {
+    this.#expectedChannelsBySecretId.set(id, { key, accepted: onAccepted });
+    return { cancel: () => void this.#expectedChannelsBySecretId.delete(id) };
   }
 
   dial(
@@ -98,22 +94,22 @@ export class TcpChannels implements PeerChannels {
     secret: ChannelSecret,
     done: (channel: PeerChannel | undefined) => void,
   ): void {
-    const [address, ...others] = addresses;
+    const [address, ...remainingAddresses] = addresses;
     if (address === undefined) return done(undefined);
     const [, scheme, host = "", port] = /^(tls|tcp):\/\/(.+):(\d{1,5})$/.exec(address) ?? [];
-    // On another machine, a loopback address would lead to a program there.
-    if (host === "" || (isLoopback(host) && !this.#isBrokerLocal)) return this.dial(others, secret, done);
+    // A peer's loopback address is skipped unless the broker is local. If the peer runs on another machine, that address would lead to an unrelated program on this machine.
+    if (host === "" || (isLoopback(host) && !this.#isBrokerLocal)) return this.dial(remainingAddresses, secret, done);
     const endpoint = { host, port: Number(port) };
-    let isOver = false;
-    const end = (channel?: PeerChannel): void => {
-      if (isOver) return;
-      isOver = true;
-      if (channel === undefined) return this.dial(others, secret, done);
+    let isAttemptFinished = false;
+    const finishAttempt = (channel?: PeerChannel): void => {
+      if (isAttemptFinished) return;
+      isAttemptFinished = true;
+      if (channel === undefined) return this.dial(remainingAddresses, secret, done);
       done(channel);
     };
-    const opened = (): void => {
+    const onAuthenticated = (): void => {
       socket.setTimeout(0);
-      end(new TcpChannel(socket));
+      finishAttempt(new TcpChannel(socket));
     };
     const socket: Socket =
       scheme === "tls"
@@ -121,38 +117,38 @@ export class TcpChannels implements PeerChannels {
             ...TLS_OPTIONS,
             ...endpoint,
             pskCallback: () => ({ psk: secret.key, identity: secret.id }),
-            checkServerIdentity: () => undefined, // knowing the key is the identity
-          }).once("secureConnect", opened)
+            checkServerIdentity: () => undefined, // the pre-shared key authenticates the server
+          }).once("secureConnect", onAuthenticated)
         : connectTcp(endpoint, () => {
             void dialPlainHandshake(socket, secret).then((isAuthenticated) =>
-              isAuthenticated ? opened() : socket.destroy(),
+              isAuthenticated ? onAuthenticated() : socket.destroy(),
             );
           });
     socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
-    socket.on("error", () => undefined); // "close" follows
-    socket.once("close", () => end());
+    socket.on("error", () => undefined); // a "close" event follows, and is handled below
+    socket.once("close", () => finishAttempt());
   }
 
-  #encryptedServer(): Server {
-    /** The id of the secret that each socket's handshake has named. */
-    const ids = new WeakMap<TLSSocket, string>();
+  #createEncryptedServer(): Server {
+    /** For each socket, the id of the pre-shared key that its TLS handshake named. */
+    const secretIdBySocket = new WeakMap<TLSSocket, string>();
     return createTlsServer(
       {
         ...TLS_OPTIONS,
         handshakeTimeout: HANDSHAKE_MS,
         pskCallback: (socket, id) => {
-          ids.set(socket, id);
-          return this.#expected.get(id)?.key ?? null;
+          secretIdBySocket.set(socket, id);
+          return this.#expectedChannelsBySecretId.get(id)?.key ?? null;
         },
       },
-      (socket) => this.#accept(socket, ids.get(socket)),
-    ).on("tlsClientError", () => undefined); // an offer that is no longer valid, or a program that isn't ours
+      (socket) => this.#accept(socket, secretIdBySocket.get(socket)),
+    ).on("tlsClientError", () => undefined); // the client's pre-shared key has expired, or the client isn't Quorate
   }
 
-  #plainServer(): Server {
+  #createPlainServer(): Server {
     return createServer((socket) => {
       socket.setTimeout(HANDSHAKE_MS, () => socket.destroy()).on("error", () => undefined);
-      void acceptPlainHandshake(socket, (id) => this.#expected.get(id)?.key).then((id) => {
+      void acceptPlainHandshake(socket, (id) => this.#expectedChannelsBySecretId.get(id)?.key).then((id) => {
         socket.setTimeout(0);
         this.#accept(socket, id);
       });
@@ -160,14 +156,14 @@ export class TcpChannels implements PeerChannels {
   }
 
   #accept(socket: Socket, id: string | undefined): void {
-    socket.on("error", () => undefined); // "close" follows
-    const expected = this.#expected.get(id ?? "");
-    if (expected === undefined) return void socket.destroy();
-    expected.accepted(new TcpChannel(socket));
+    socket.on("error", () => undefined); // a "close" event follows every error
+    const expectedChannel = this.#expectedChannelsBySecretId.get(id ?? "");
+    if (expectedChannel === undefined) return void socket.destroy();
+    expectedChannel.accepted(new TcpChannel(socket));
   }
 }
 
-/** True for the hosts that mean all addresses of a machine. */
+/** True for the wildcard addresses, which listen on all interfaces of a machine. */
 export function isWildcardAddress(host: string): boolean {
   return host === "0.0.0.0" || host === "::";
 }

@@ -16,7 +16,7 @@ export let REGISTRY_PREFIX: typeof Decoder.REGISTRY_PREFIX;
 
 /** The global that the decoder script sets. */
 declare const quorateDecoder: typeof Decoder | undefined;
-/** Missing in browsers without Trusted Types. */
+/** The browser's Trusted Types API, or `undefined` in browsers that don't support it. */
 declare const trustedTypes: { createPolicy(name: string, rules: ScriptRules): ScriptRules } | undefined;
 
 interface ScriptRules {
@@ -31,10 +31,7 @@ const PASS_THROUGH_POLICY: ScriptRules = { createScript: (code) => code };
 
 export const isDecoderLoaded = new ObservableValue(false);
 
-/**
- * Fetches and runs the decoder script. `import()` would need a wider content security policy, and browsers
- * cache a failed import.
- */
+/** Fetches and runs the script that decodes values. A dynamic `import()` is avoided, because it would need a more permissive content security policy, and because browsers cache a failed import. */
 export async function loadDecoder(signal: AbortSignal): Promise<void> {
   const code = await readText("web-ui-decoder.js", signal);
   const policy =

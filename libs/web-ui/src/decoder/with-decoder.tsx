@@ -4,16 +4,16 @@ import { useObservable } from "../observable-value";
 import { Loaded } from "../parts/loaded";
 import { isDecoderLoaded, loadDecoder } from "./loaded-decoder";
 
-const DECODER = polled(loadDecoder, { needs: "gateway" });
+const DECODER_SCRIPT_SOURCE = polled(loadDecoder, { needs: "gateway" });
 
-/** Shows its children once values can be decoded. */
+/** Renders its children once the lazily loaded value decoder script has arrived. */
 export function WithDecoder({ children }: { readonly children: ComponentChildren }): ComponentChildren {
   return useObservable(isDecoderLoaded) ? children : <DecoderLoading />;
 }
 
 function DecoderLoading(): VNode {
   return (
-    <Loaded live={useLive(DECODER, [])} to="load this view">
+    <Loaded live={useLive(DECODER_SCRIPT_SOURCE, [])} to="load this view">
       {() => null}
     </Loaded>
   );

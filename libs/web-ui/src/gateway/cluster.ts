@@ -41,12 +41,11 @@ export async function readRevisionTimes(
 }
 
 /** Returns a revision before which everything was written more than `agoMs` ago, by the gateway's clock. */
-export async function readRevisionAt(agoMs: number, current: number, signal: AbortSignal): Promise<number> {
-  const time = (await readOverview(signal)).time - agoMs;
+export async function readRevisionAt(agoMs: number, currentRevision: number, signal: AbortSignal): Promise<number> {
+  const targetTime = (await readOverview(signal)).time - agoMs;
   let low = 1;
-  let high = current;
-  // Each request narrows the range to one step between its samples. Where the times are unknown, the range
-  // stays wide.
+  let high = currentRevision;
+  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the gap between two samples. If the write times are unknown, the range stays wide and the search ends.
   for (let step = Infinity; step > 1 && low <= high;) {
     const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;
@@ -56,8 +55,8 @@ export async function readRevisionAt(agoMs: number, current: number, signal: Abo
       (_, index) => low + index * nextStep,
     );
     const times = await readRevisionTimes(samples, signal);
-    low = (times.findLast(({ latest }) => latest < time)?.revision ?? low - 1) + 1;
-    high = times.find(({ latest }) => latest >= time)?.revision ?? high;
+    low = (times.findLast(({ latest }) => latest < targetTime)?.revision ?? low - 1) + 1;
+    high = times.find(({ latest }) => latest >= targetTime)?.revision ?? high;
   }
   return low;
 }

@@ -1,5 +1,4 @@
-// Reads and writes keys. A key is a string here, percent-encoded by `keyText`. In etcd's JSON, bytes are
-// base64, numbers are strings, and zeros are left out.
+// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, percent-encoded by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -71,16 +70,16 @@ export async function readRevision(prefix: string, signal: AbortSignal): Promise
   );
 }
 
-/** Yields the versions before `newest`, back to the key's creation or to the last compaction. */
+/** Yields the key's versions that precede `newest`, in reverse order, back to the key's creation or to the last compaction. */
 export async function* earlierVersions(
   newest: KeyVersion,
   signal: AbortSignal,
 ): AsyncGenerator<KeyVersion, void> {
   for (let current = newest; current.version > 1;) {
-    const earlier = await readVersion(current.key, current.revision - 1, signal);
-    if (typeof earlier === "string") return;
-    current = earlier;
-    yield earlier;
+    const earlierVersion = await readVersion(current.key, current.revision - 1, signal);
+    if (typeof earlierVersion === "string") return;
+    current = earlierVersion;
+    yield earlierVersion;
   }
 }
 
@@ -106,8 +105,8 @@ export async function changeKey(
   type TxnJson = { succeeded?: true; responses: [{ response_range?: { kvs?: [KeyValueJson] } }] };
   const { succeeded, responses } = await call<TxnJson>("kv/txn", request, { needsLeader: true });
   if (succeeded === true) return;
-  const current = responses[0].response_range?.kvs?.[0];
-  const currentValue = current && (current.value ?? "");
+  const currentKeyValue = responses[0].response_range?.kvs?.[0];
+  const currentValue = currentKeyValue && (currentKeyValue.value ?? "");
   const newValue = value && toBase64(value);
   if (currentValue !== newValue) throw new Error("it has been changed since you saw it");
 }

@@ -1,5 +1,4 @@
-// Finds locks and elections by searching. Each consists only of keys `NAME/LEASE`, with the lease id in
-// hexadecimal, and no member keeps a list of them.
+// Finds locks and elections by scanning keys and leases, because no member keeps a list of them. A lock or election consists only of keys of the form `NAME/LEASE`, with the lease id in hexadecimal.
 import { latin1ToBytes } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
@@ -10,11 +9,11 @@ import { call } from "./requests";
 
 const SCANNED_KEYS_MAX = 2000;
 const SCANNED_LEASES_MAX = 200;
-const QUEUES_MAX = 50;
-const CONTENDERS_MAX = 10;
-const RANGES_MAX = 20;
+const LISTED_LOCKS_MAX = 50;
+const CONTENDERS_PER_LOCK_MAX = 10;
+const SCANNED_RANGES_MAX = 20;
 const LEASE_READ_CONCURRENCY = 4;
-const LARGE_SEARCH_EVERY_MS = 30_000;
+const LARGE_STORE_SEARCH_INTERVAL_MS = 30_000;
 
 export interface LockSearchResult {
   readonly names: readonly string[];
@@ -43,13 +42,10 @@ interface RangeJson {
   readonly more?: boolean;
 }
 
-/**
- * Finds the names of locks and elections. It is polled, so in a large store it limits its scans and caches
- * their result.
- */
+/** Finds the names of locks and elections. The search is run repeatedly, so in a large store it limits its scans and caches their result. */
 export class LockSearch {
   #cachedResult: { readonly result: LockSearchResult; readonly searchedAt: number } | undefined;
-  #leaseResult: LockSearchResult | undefined;
+  #leaseScanResult: LockSearchResult | undefined;
 
   constructor(
     private readonly prefix: string,
@@ -57,26 +53,23 @@ export class LockSearch {
   ) {}
 
   async run(signal: AbortSignal): Promise<LockSearchResult> {
-    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_SEARCH_EVERY_MS)
+    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_STORE_SEARCH_INTERVAL_MS)
       return this.#cachedResult.result;
-    const keyResult = await searchKeys(this.prefix, this.rights.readable, signal);
-    // A long list of leases is read only once. Without a leader, leases can't be read at all.
-    if (!keyResult.isComplete && this.rights.readsAll && this.#leaseResult?.isComplete !== false)
-      this.#leaseResult = await searchLeases(signal).catch(() => undefined);
-    const allNames = new Set([...keyResult.names, ...(this.#leaseResult?.names ?? [])]);
+    const keyScanResult = await searchKeys(this.prefix, this.rights.readable, signal);
+    // If there are too many leases to scan them all, the lease scan is not repeated. A failure is ignored, because leases can't be read without a leader.
+    if (!keyScanResult.isComplete && this.rights.readsAll && this.#leaseScanResult?.isComplete !== false)
+      this.#leaseScanResult = await searchLeases(signal).catch(() => undefined);
+    const allNames = new Set([...keyScanResult.names, ...(this.#leaseScanResult?.names ?? [])]);
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
     const isComplete =
-      (keyResult.isComplete || this.#leaseResult?.isComplete === true) && names.length <= QUEUES_MAX;
-    const result = { names: names.slice(0, QUEUES_MAX), isComplete };
-    this.#cachedResult = keyResult.isComplete ? undefined : { result, searchedAt: performance.now() };
+      (keyScanResult.isComplete || this.#leaseScanResult?.isComplete === true) && names.length <= LISTED_LOCKS_MAX;
+    const result = { names: names.slice(0, LISTED_LOCKS_MAX), isComplete };
+    this.#cachedResult = keyScanResult.isComplete ? undefined : { result, searchedAt: performance.now() };
     return result;
   }
 }
 
-/**
- * Scans the first keys under `prefix`. It requests only what the user may read, so that the audit log gets no
- * refusals.
- */
+/** Scans the first keys under `prefix` for locks. Requests only the ranges that the user may read, so that no "permission denied" entries land in the audit log. */
 async function searchKeys(
   prefix: string,
   readable: readonly KeyRange[],
@@ -84,18 +77,18 @@ async function searchKeys(
 ): Promise<LockSearchResult> {
   const ranges = coveredParts(prefixRange(prefix), readable);
   let names: string[] = [];
-  let limit = SCANNED_KEYS_MAX;
-  for (const range of ranges.slice(0, RANGES_MAX)) {
-    const request = { ...rangeToJson(range), limit, keys_only: true, serializable: true };
+  let remainingKeyLimit = SCANNED_KEYS_MAX;
+  for (const range of ranges.slice(0, SCANNED_RANGES_MAX)) {
+    const request = { ...rangeToJson(range), limit: remainingKeyLimit, keys_only: true, serializable: true };
     const { kvs = [], more } = await call<RangeJson>("kv/range", request, { signal });
     names = names.concat(kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
-    limit -= kvs.length;
-    if (more === true || limit === 0) return { names, isComplete: false };
+    remainingKeyLimit -= kvs.length;
+    if (more === true || remainingKeyLimit === 0) return { names, isComplete: false };
   }
-  return { names, isComplete: ranges.length <= RANGES_MAX };
+  return { names, isComplete: ranges.length <= SCANNED_RANGES_MAX };
 }
 
-/** Scans the keys of the oldest and the newest leases. A store with many keys often has few leases. */
+/** Scans the keys attached to the oldest and the newest leases for locks. This helps in a store with too many keys to scan, which often has few leases. */
 async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
   const ids = allIds.filter(
@@ -131,7 +124,7 @@ export async function readQueues(
       ...rangeToJson(range),
       sort_target: "CREATE",
       sort_order: "ASCEND",
-      limit: CONTENDERS_MAX,
+      limit: CONTENDERS_PER_LOCK_MAX,
       serializable: true,
     };
     const { kvs = [], count } = await call<RangeJson>("kv/range", request, { signal });

@@ -7,16 +7,14 @@ export const OUT_OF_RANGE = 11;
 const UNAUTHENTICATED = 16;
 const UNKNOWN = 2;
 /** Maps the names of gRPC codes to their numbers. The `cancel_reason` of a watch has only the name. */
-const CODES_BY_NAME: Readonly<Record<string, number>> = {
+const GRPC_CODES_BY_NAME: Readonly<Record<string, number>> = {
   InvalidArgument: INVALID_ARGUMENT,
   PermissionDenied: PERMISSION_DENIED,
   Unauthenticated: UNAUTHENTICATED,
 };
 
 const LOGOUT_TIMEOUT_MS = 5000;
-/**
- * The timeout of a request. A gateway times out much sooner itself, so only one that hangs takes this long.
- */
+/** The timeout of an HTTP request to the gateway. The gateway's own timeouts are much shorter, so this timeout expires only if the gateway hangs. */
 const REQUEST_TIMEOUT_MS = 30_000;
 
 /** The gateway has responded with an error. */
@@ -30,10 +28,10 @@ export class RefusedError extends Error {
     super(message.replace(/^(?:etcdserver|quorate): /, ""));
   }
 
-  /** Reads the `cancel_reason` of a watch. */
+  /** Creates the error from the `cancel_reason` of a watch response. */
   static fromCancelReason(reason: string): RefusedError {
     const [, name = "", message = reason] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(reason) ?? [];
-    return new RefusedError(message, CODES_BY_NAME[name] ?? UNKNOWN);
+    return new RefusedError(message, GRPC_CODES_BY_NAME[name] ?? UNKNOWN);
   }
 
   get needsLogin(): boolean {
@@ -50,7 +48,7 @@ export class RefusedError extends Error {
   }
 }
 
-/** No response of the gateway has arrived, so it may or may not have got the request. */
+/** No response has arrived from the gateway. The gateway may or may not have received the request. */
 export class NoResponseError extends Error {
   constructor(detail = "doesn't answer") {
     super(`${location.host} ${detail}`);
@@ -61,25 +59,22 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** Aborts the request when its time is up. Default: 30 s from now. */
   readonly deadline?: AbortSignal;
-  /** If true, the request is refused at once while there is no leader, and a stream ends. */
+  /** If true, the request is rejected at once while the cluster has no leader, and a streaming response ends when the leader is lost. */
   readonly needsLeader?: boolean;
-  /** The auth token. Default: the session's. */
+  /** The auth token to send. Default: the token of the current login session. */
   readonly token?: string;
 }
 
-/**
- * The user's login. Its token is in `sessionStorage`, and so lasts as long as the tab. It is no cookie, so
- * other sites can't make the browser send it.
- */
+/** The user's login session. The auth token is kept in `sessionStorage`, and so lasts as long as the browser tab. The token is not a cookie, so other sites can't make the browser send it. */
 export const session = {
-  /** True from a refusal for lack of a valid token until the next login. */
+  /** Becomes true when a request is rejected for lack of a valid token, and stays true until the next login. */
   needsLogin: new ObservableValue(false),
 
   get user(): string | undefined {
     return sessionStorage.getItem("user") ?? undefined;
   },
 
-  /** True after a login without a leader. Its token allows reading only the members' health. */
+  /** True if the user logged in while the cluster had no leader. The token of such a login only allows reading the members' health. */
   get isHealthOnly(): boolean {
     return sessionStorage.getItem("token")?.startsWith("health.") === true;
   },
@@ -95,7 +90,7 @@ export const session = {
     const previousUser = this.user;
     sessionStorage.setItem("token", token);
     sessionStorage.setItem("user", name);
-    // A reload drops the data that the previous user has seen.
+    // If another user was logged in before, reloading the page drops the data that was loaded for that user.
     if (previousUser !== undefined && previousUser !== name) location.reload();
     else this.needsLogin.set(false);
   },
@@ -156,8 +151,7 @@ export async function* stream<Result>(
       }
     }
   } finally {
-    // Frees the connection, because a browser opens only six to a host. Cancelling fails if the stream has
-    // failed already.
+    // Frees the connection, because a browser opens at most six connections to a host. `cancel` rejects if the stream has already failed, which is ignored.
     reader.cancel().catch(() => undefined);
   }
 }
@@ -195,8 +189,7 @@ async function post(path: string, request: object, options: CallOptions): Promis
     await mapNetworkError(response.text()),
     response.headers.get("Quorate-Outcome") === "unknown",
   );
-  // A health-only token is refused nearly everywhere although it is valid. So only a refused overview proves
-  // that it has expired.
+  // A health-only token (from a login without a leader) is rejected for nearly all requests, even while it is valid. So only a rejected overview request proves that such a token has expired.
   const provesExpiry = !session.isHealthOnly || path === "inspection/overview";
   if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);
@@ -207,18 +200,18 @@ async function post(path: string, request: object, options: CallOptions): Promis
  * Converts network errors to a `NoResponseError`. Each browser has its own message for a broken connection,
  * and none of them names the host.
  */
-function mapNetworkError<T>(step: Promise<T>): Promise<T> {
-  return step.catch(() => Promise.reject(new NoResponseError()));
+function mapNetworkError<T>(networkOperation: Promise<T>): Promise<T> {
+  return networkOperation.catch(() => Promise.reject(new NoResponseError()));
 }
 
-interface Status {
+interface GrpcStatusJson {
   readonly message?: string;
   readonly code?: number;
 }
 
 /** Parses the body of an error response. Streams wrap their status in the field `error`. */
 function parseRefusal(json: string, isOutcomeUnknown = false): RefusedError {
-  const body = JSON.parse(json) as Status & { readonly error?: string | Status };
+  const body = JSON.parse(json) as GrpcStatusJson & { readonly error?: string | GrpcStatusJson };
   const { message, code } = typeof body.error === "object" ? body.error : body;
   if (message === undefined || code === undefined)
     throw new NoResponseError("answers with an error of a proxy");

@@ -1,13 +1,10 @@
 import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
 import { call, session } from "./requests";
 
-/**
- * The user's permissions. They only decide what the web UI offers and requests. The members still check each
- * request.
- */
+/** The user's permissions. The web UI uses them only to decide what to offer and request. The members still authorize each request. */
 export interface Rights {
   readonly readable: readonly KeyRange[];
-  /** The ranges of the read permissions as the roles list them, not merged. */
+  /** The key ranges of the user's read permissions, exactly as the roles list them. In `readable`, the same ranges are merged. */
   readonly granted: readonly KeyRange[];
   readonly readsAll: boolean;
   readonly mayWrite: boolean;
@@ -34,17 +31,17 @@ export async function readRights(signal: AbortSignal): Promise<Rights> {
     roles.map((role) => call<{ perm?: PermissionJson[] }>("auth/role/get", { role }, { signal })),
   );
   const permissions = roleResponses.flatMap(({ perm = [] }) => perm);
-  const granted = permissions.filter(({ permType }) => permType !== "WRITE").map(rangeOf);
-  const readable = coveredParts(ALL_KEYS, granted);
+  const grantedReadRanges = permissions.filter(({ permType }) => permType !== "WRITE").map(toKeyRange);
+  const readable = coveredParts(ALL_KEYS, grantedReadRanges);
   return {
     readable,
-    granted,
+    granted: grantedReadRanges,
     readsAll: readable[0]?.start === ALL_KEYS.start && readable[0].end === NO_END,
     mayWrite: permissions.some(({ permType = "READ" }) => permType !== "READ"),
   };
 }
 
-function rangeOf({ key = "", range_end = "" }: PermissionJson): KeyRange {
+function toKeyRange({ key = "", range_end = "" }: PermissionJson): KeyRange {
   const start = atob(key);
   const end = atob(range_end);
   if (end === "") return { start, end: `${start}\0` };

@@ -1,4 +1,4 @@
-/** What a source needs to stay up to date. Each requirement includes those before it. */
+/** What must be available for a data source of the web UI to stay up to date. Each requirement includes the requirements before it in this list. */
 export const REQUIREMENTS = ["gateway", "leader", "watches"] as const;
 export type Requirement = (typeof REQUIREMENTS)[number];
 
@@ -8,7 +8,7 @@ export interface Source<T> {
   /**
    * Yields each new value.
    *
-   * @param last The last value of an earlier run, from which this one resumes.
+   * @param lastValue The last value of an earlier run, from which this run resumes.
    */
-  run(signal: AbortSignal, last: T | undefined): AsyncIterable<T>;
+  run(signal: AbortSignal, lastValue: T | undefined): AsyncIterable<T>;
 }

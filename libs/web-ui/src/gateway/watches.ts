@@ -1,5 +1,4 @@
-// Sources that follow changes by a watch. Each keeps the revision to resume from in its value, so a failure
-// loses no event.
+// Data sources that follow changes with an etcd watch. Each source keeps its resume revision in the value that it yields, so no event is lost when the source restarts after a failure.
 import { afterPrefix } from "@quorate/base";
 import { parseKeyText } from "@quorate/inspection";
 import {
@@ -20,7 +19,7 @@ export const CHANGES_MAX = 100;
 export interface WatchRequest {
   readonly key: string;
   readonly isPrefix?: boolean;
-  /** The start revision. If it was compacted, the watch begins with the oldest one that remains. */
+  /** The start revision. If that revision was compacted, the watch begins at the oldest remaining revision. */
   readonly from: number;
   readonly onlyDeletes?: boolean;
   readonly withPrevious?: boolean;
@@ -28,7 +27,7 @@ export interface WatchRequest {
 
 /** A change of a key. */
 export interface KeyEvent extends KeyVersion {
-  /** The previous value. It is missing for a new key, without `withPrevious`, and if it was compacted. */
+  /** The key's previous value. `undefined` if the key is new, if the watch didn't request previous values, or if the previous value was compacted. */
   readonly previous: Uint8Array | undefined;
 }
 
@@ -52,7 +51,7 @@ export interface KeyHistory extends WatchPosition {
 export interface ChangeList<Item> extends WatchPosition {
   /** The changes, newest first. */
   readonly items: readonly Item[];
-  /** How many changes were left out as noise. */
+  /** The number of changes that were hidden as noise, such as the routine updates of Kubernetes' controllers. */
   readonly noiseCount: number;
   /**
    * The store's revision when the list was first read. The watch has caught up once `nextRevision` is beyond
@@ -71,43 +70,40 @@ interface WatchJson {
   readonly compact_revision?: string;
 }
 
-const ZERO = Uint8Array.of(0);
+const ZERO_BYTE_KEY = Uint8Array.of(0);
 
-/**
- * Follows the history of a key. The versions since its creation take one read each. Earlier ones need a watch
- * through the whole history of the store, so that is done only on request, or if the key is deleted.
- */
+/** Returns a data source that follows the history of a key. Each version since the key's creation costs one read. Versions from before an earlier deletion can only be found by a watch through the store's whole history. So that search runs only if the user requests it, or if the key doesn't exist now. */
 export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
     needs: "watches",
-    async *run(signal, last) {
-      const { keyVersion: latest, revision } = await readKey(key, 0, signal);
-      const resumed = isResumable(last, revision) ? last : undefined;
-      const isFullHistory = resumed?.isFullHistory ?? (wantsFullHistory || latest === undefined);
-      let versions = resumed?.versions ?? [];
-      let position: WatchPosition = resumed ?? startAt(isFullHistory ? 1 : revision + 1);
-      const withVersions = (added: readonly (KeyVersion | undefined)[]): KeyHistory => {
-        const merged = [...versions, ...added].filter((version) => version !== undefined);
-        const byRevision = new Map(merged.map((version) => [version.revision, version]));
+    async *run(signal, lastHistory) {
+      const { keyVersion: latestVersion, revision } = await readKey(key, 0, signal);
+      const resumedHistory = isResumable(lastHistory, revision) ? lastHistory : undefined;
+      const isFullHistory = resumedHistory?.isFullHistory ?? (wantsFullHistory || latestVersion === undefined);
+      let versions = resumedHistory?.versions ?? [];
+      let position: WatchPosition = resumedHistory ?? startAt(isFullHistory ? 1 : revision + 1);
+      const addVersionsToHistory = (addedVersions: readonly (KeyVersion | undefined)[]): KeyHistory => {
+        const mergedVersions = [...versions, ...addedVersions].filter((version) => version !== undefined);
+        const byRevision = new Map(mergedVersions.map((version) => [version.revision, version]));
         versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
-        // While the watch is still catching up, its newest version is not the current one.
-        const newest = (versions[0]?.revision ?? 0) > revision ? versions[0] : latest;
-        return { ...position, versions, current: newest?.value && newest, isFullHistory };
+        // While the watch is still catching up, the newest version that it has delivered is not the key's current version.
+        const newestVersion = (versions[0]?.revision ?? 0) > revision ? versions[0] : latestVersion;
+        return { ...position, versions, current: newestVersion?.value && newestVersion, isFullHistory };
       };
-      yield withVersions([latest]);
-      const oldest = versions.length < VERSIONS_MAX ? versions.at(-1) : undefined;
-      for await (const version of oldest ? earlierVersions(oldest, signal) : []) {
-        yield withVersions([version]);
+      yield addVersionsToHistory([latestVersion]);
+      const oldestVersion = versions.length < VERSIONS_MAX ? versions.at(-1) : undefined;
+      for await (const version of oldestVersion ? earlierVersions(oldestVersion, signal) : []) {
+        yield addVersionsToHistory([version]);
         if (versions.length === VERSIONS_MAX) break;
       }
       for await (const update of watch({ key, from: position.nextRevision }, position, signal)) {
-        // The version that the key had at the compaction has no event any more, so it is read.
+        // After a compaction, no event remains for the version that the key had at the compaction revision. So that version is read with a range request.
         const isCompacted = update.position.compactRevision !== position.compactRevision;
-        const atCompaction = isCompacted
+        const readAtCompaction = isCompacted
           ? await readKey(key, update.position.nextRevision, signal)
           : undefined;
         position = update.position;
-        yield withVersions([atCompaction?.keyVersion, ...update.events]);
+        yield addVersionsToHistory([readAtCompaction?.keyVersion, ...update.events]);
       }
     },
   };
@@ -124,10 +120,10 @@ export function changeList<Item extends { readonly revision: number }>(
 ): Source<ChangeList<Item>> {
   return {
     needs: "watches",
-    async *run(signal, last) {
+    async *run(signal, lastList) {
       const revision = await readRevision(request.key, signal);
-      let list: ChangeList<Item> = isResumable(last, revision)
-        ? { ...last, items: last.items.filter((item) => item.revision < last.nextRevision) }
+      let list: ChangeList<Item> = isResumable(lastList, revision)
+        ? { ...lastList, items: lastList.items.filter((item) => item.revision < lastList.nextRevision) }
         : {
             ...startAt(Math.min(request.from, revision + 1)),
             items: [],
@@ -139,13 +135,13 @@ export function changeList<Item extends { readonly revision: number }>(
         list,
         signal,
       )) {
-        const classified = events.map(toItem);
-        const added = classified.filter((item): item is Item => item !== undefined && item !== "noise");
-        const noiseCount = list.noiseCount + classified.filter((item) => item === "noise").length;
+        const classifiedEvents = events.map(toItem);
+        const addedItems = classifiedEvents.filter((item): item is Item => item !== undefined && item !== "noise");
+        const noiseCount = list.noiseCount + classifiedEvents.filter((item) => item === "noise").length;
         list = {
           ...list,
           ...position,
-          items: [...added.reverse(), ...list.items].slice(0, CHANGES_MAX),
+          items: [...addedItems.reverse(), ...list.items].slice(0, CHANGES_MAX),
           noiseCount,
         };
         yield list;
@@ -158,16 +154,13 @@ function startAt(nextRevision: number): WatchPosition {
   return { nextRevision, compactRevision: undefined };
 }
 
-/**
- * Whether a watch can resume at its last position. After a restore the store may be behind that position, and
- * the changes shown so far no longer apply.
- */
-function isResumable<T extends WatchPosition>(last: T | undefined, revision: number): last is T {
-  return last !== undefined && last.nextRevision <= revision + 1;
+/** True if a watch can resume at its last position. After a restore from backup, the store may be behind that position, and then the changes shown so far no longer apply. */
+function isResumable<T extends WatchPosition>(lastPosition: T | undefined, revision: number): lastPosition is T {
+  return lastPosition !== undefined && lastPosition.nextRevision <= revision + 1;
 }
 
 /**
- * Yields events, oldest first, until it is aborted.
+ * Runs a watch and yields its events, oldest first, until `signal` aborts.
  *
  * @throws {RefusedError | NoResponseError} The watch has ended.
  */
@@ -178,8 +171,8 @@ async function* watch(
 ): AsyncGenerator<{ readonly events: readonly KeyEvent[]; readonly position: WatchPosition }, void> {
   const key = parseKeyText(request.key);
   const create_request = {
-    key: toBase64(key.length === 0 ? ZERO : key),
-    range_end: request.isPrefix === true ? toBase64(afterPrefix(key) ?? ZERO) : "",
+    key: toBase64(key.length === 0 ? ZERO_BYTE_KEY : key),
+    range_end: request.isPrefix === true ? toBase64(afterPrefix(key) ?? ZERO_BYTE_KEY) : "",
     start_revision: request.from,
     filters: request.onlyDeletes === true ? ["NOPUT"] : [],
     prev_kv: request.withPrevious === true,
@@ -203,9 +196,9 @@ async function* watch(
       ...toKeyVersion(kv, type === "DELETE"),
       previous: prev_kv && toKeyVersion(prev_kv, false).value,
     }));
-    const newest = events.at(-1);
-    if (newest !== undefined)
-      position = { ...position, nextRevision: newest.revision + (response.fragment === true ? 0 : 1) };
+    const newestEvent = events.at(-1);
+    if (newestEvent !== undefined)
+      position = { ...position, nextRevision: newestEvent.revision + (response.fragment === true ? 0 : 1) };
     else if (response.created !== true)
       position = {
         ...position,

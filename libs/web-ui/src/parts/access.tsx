@@ -8,19 +8,16 @@ import { isCovered, namedRanges, type KeyRange, type NamedRange } from "../value
 import { linkTo, type ViewRoute } from "../values/view-route";
 import { Loaded } from "./loaded";
 
-const RIGHTS = polled(readRights, { everyMs: 30_000, needs: "gateway" });
+const RIGHTS_SOURCE = polled(readRights, { everyMs: 30_000, needs: "gateway" });
 
 export const RightsContext = createContext<Live<Rights>>({});
 
-/** Follows the user's rights, for {@link RightsContext}. */
+/** A hook that polls the user's permissions, to provide them through {@link RightsContext}. */
 export function useRightsSource(): Live<Rights> {
-  return useLive(RIGHTS, [session.user]);
+  return useLive(RIGHTS_SOURCE, [session.user]);
 }
 
-/**
- * Renders its children once the user's rights are loaded. Stale rights will do, because the members check
- * each request.
- */
+/** Renders its children once the user's permissions are loaded. Stale permissions are good enough, because the members authorize each request anyway. */
 export function WithRights({
   children,
 }: {
@@ -34,17 +31,14 @@ export function WithRights({
   );
 }
 
-/**
- * Shows its children if the user may read all of a range. Otherwise it sends no request, and lists the ranges
- * that the user may read.
- */
+/** Renders its children if the user may read the whole key range. Otherwise renders a list of the ranges that the user may read, so that no forbidden request is sent. */
 export function IfReadable({
   range,
   routeForPrefix = (prefix) => ({ view: "keys", prefix }),
   children,
 }: {
   readonly range: KeyRange;
-  /** Returns the route to which a listed prefix links. Default: its keys. */
+  /** Returns the route that a readable prefix in the list links to. Default: the Keys view of that prefix. */
   readonly routeForPrefix?: (prefix: string) => ViewRoute;
   readonly children: ComponentChildren;
 }): VNode {

@@ -8,10 +8,7 @@ import { polled, useLive } from "../loading";
 import { replaceRoute, useRoute } from "../router";
 import { Loaded } from "./loaded";
 
-/**
- * Finds the revision at which a list of changes begins, and puts it into the URL. So a link or the back
- * button gives the same list.
- */
+/** Finds the revision at which a list of changes begins, and stores that revision in the URL. So a shared link or the back button shows the same list. */
 export function FromRevision({
   prefix,
   agoMs,
@@ -29,11 +26,11 @@ export function FromRevision({
 
 function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoMs: number }): VNode {
   const route = useRoute();
-  const search = async (signal: AbortSignal): Promise<number> => {
+  const findStartRevision = async (signal: AbortSignal): Promise<number> => {
     const revision = await readRevision(prefix, signal);
     return agoMs === 0 ? revision + 1 : readRevisionAt(agoMs, revision, signal);
   };
-  const live = useLive(polled(search, {}), [prefix, agoMs]);
+  const live = useLive(polled(findStartRevision, {}), [prefix, agoMs]);
   useEffect(() => {
     if (live.value !== undefined) replaceRoute({ ...route, from: live.value });
   }, [live.value]);

@@ -20,7 +20,7 @@ export interface ChartProps {
   readonly onSelect: (time: number | undefined) => void;
 }
 
-const SECONDS_BY_KEY: Readonly<Record<string, number>> = {
+const SECONDS_MOVED_BY_KEYBOARD_KEY: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
   ArrowDown: -1,
   ArrowRight: 1,
@@ -34,43 +34,40 @@ const SECONDS_BY_KEY: Readonly<Record<string, number>> = {
 const NEARBY_FRACTION = 0.015;
 const TOOLTIP_EVENTS_MAX = 3;
 
-/**
- * A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over
- * time.
- */
+/** A time-series chart. The user selects a second with the mouse, a finger or the arrow keys to see its values. A screen reader presents the chart as a slider over time. */
 export function Chart({ title, times, lines, scale, events, selectedTime, onSelect }: ChartProps): VNode {
-  const first = times[0]!;
-  const last = times.at(-1)!;
-  const clampTime = (time: number): number => Math.min(last, Math.max(first, Math.round(time)));
-  const time = clampTime(selectedTime ?? last);
-  const markers = events.filter((event) => event.time / 1000 >= first);
-  const nearbyEvents = markers
+  const firstTime = times[0]!;
+  const lastTime = times.at(-1)!;
+  const clampTime = (time: number): number => Math.min(lastTime, Math.max(firstTime, Math.round(time)));
+  const time = clampTime(selectedTime ?? lastTime);
+  const markedEvents = events.filter((event) => event.time / 1000 >= firstTime);
+  const nearbyEvents = markedEvents
     .filter(
       (event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length),
     )
     .slice(-TOOLTIP_EVENTS_MAX);
-  const { container, plot } = usePlot({ times, lines, scale, markers, selectedTime: selectedTime && time });
+  const { container, plot } = usePlot({ times, lines, scale, markers: markedEvents, selectedTime: selectedTime && time });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
   const onKey = (event: KeyboardEvent): void => {
     if (event.key === "Escape") return onSelect(undefined);
-    if (!Object.hasOwn(SECONDS_BY_KEY, event.key)) return;
+    if (!Object.hasOwn(SECONDS_MOVED_BY_KEYBOARD_KEY, event.key)) return;
     event.preventDefault();
-    onSelect(clampTime(time + SECONDS_BY_KEY[event.key]!));
+    onSelect(clampTime(time + SECONDS_MOVED_BY_KEYBOARD_KEY[event.key]!));
   };
-  const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, time - first)}`);
+  const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, time - firstTime)}`);
   const x = plot.current?.xOf(time) ?? 0;
   return (
     <Card title={title} aside={scale.isLogarithmic && "log scale"}>
       <p class="legend">
-        <Values lines={lines} index={last - first} />
+        <Values lines={lines} index={lastTime - firstTime} />
       </p>
       <div
         class="chart"
         role="slider"
         tabIndex={0}
         aria-label={`${title}, at a time`}
-        aria-valuemin={first}
-        aria-valuemax={last}
+        aria-valuemin={firstTime}
+        aria-valuemax={lastTime}
         aria-valuenow={time}
         aria-valuetext={[
           timeOfDayText(1000 * time),
@@ -79,7 +76,7 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
         ].join(", ")}
         onPointerDown={onPointer}
         onPointerMove={onPointer}
-        // A finger covers the chart, so on a touch screen the tooltip stays after it is lifted.
+        // A finger covers the chart, so on a touch screen the tooltip stays open after the finger is lifted.
         onPointerLeave={({ pointerType }) => pointerType === "mouse" && onSelect(undefined)}
         onPointerCancel={() => onSelect(undefined)}
         onKeyDown={onKey}
@@ -90,10 +87,10 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
           <div
             class="tip legend"
             style={
-              time - first < last - time ? { left: `${x + 12}px` } : { right: `calc(100% - ${x - 12}px)` }
+              time - firstTime < lastTime - time ? { left: `${x + 12}px` } : { right: `calc(100% - ${x - 12}px)` }
             }
           >
-            <b>{timeOfDayText(1000 * time)}</b> <Values lines={lines} index={time - first} />
+            <b>{timeOfDayText(1000 * time)}</b> <Values lines={lines} index={time - firstTime} />
             {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}
@@ -128,9 +125,9 @@ function usePlot(data: PlotData): {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot | undefined>(undefined);
   useLayoutEffect(() => {
-    const created = new Plot(container.current!, data);
-    plot.current = created;
-    return () => created.close();
+    const newPlot = new Plot(container.current!, data);
+    plot.current = newPlot;
+    return () => newPlot.close();
   }, []);
   useLayoutEffect(() => plot.current!.show(data));
   return { container, plot };

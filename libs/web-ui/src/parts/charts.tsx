@@ -18,11 +18,11 @@ export function Charts({
 }): VNode {
   // Both charts show the values of the same second.
   const [selectedTime, setSelectedTime] = useState<number>();
-  const byAge = new Map(seconds.map((second) => [second.secondsAgo, second]));
-  const oldest = 60 * Math.ceil((seconds.at(-1)?.secondsAgo ?? 1) / 60);
-  const ages = Array.from({ length: oldest - INCOMPLETE_SECONDS + 1 }, (_, index) => oldest - index);
+  const statsBySecondsAgo = new Map(seconds.map((second) => [second.secondsAgo, second]));
+  const oldestAgeSeconds = 60 * Math.ceil((seconds.at(-1)?.secondsAgo ?? 1) / 60);
+  const ages = Array.from({ length: oldestAgeSeconds - INCOMPLETE_SECONDS + 1 }, (_, index) => oldestAgeSeconds - index);
   const times = ages.map((age) => Math.floor(time / 1000) - age);
-  const line = (
+  const createLine = (
     name: string,
     colour: string,
     idleValue: 0 | null,
@@ -30,33 +30,33 @@ export function Charts({
   ): Line => ({
     name,
     colour,
-    values: ages.map((age) => (byAge.has(age) ? valueOf(byAge.get(age)!) : idleValue)),
+    values: ages.map((age) => (statsBySecondsAgo.has(age) ? valueOf(statsBySecondsAgo.get(age)!) : idleValue)),
   });
-  const requests = [
-    line("reads", "--blue", 0, (second) => countOutcomes(second).reads),
-    line("writes", "--violet", 0, (second) => countOutcomes(second).writes),
-    line("failed", "--error", 0, ({ failed }) => failed),
+  const requestLines = [
+    createLine("reads", "--blue", 0, (second) => countOutcomes(second).reads),
+    createLine("writes", "--violet", 0, (second) => countOutcomes(second).writes),
+    createLine("failed", "--error", 0, ({ failed }) => failed),
   ];
-  const latencies = [
-    line("p50", "--teal", null, percentile(50)),
-    line("p99", "--violet", null, percentile(99)),
-    line("max", "--faint", null, ({ longestMs }) => longestMs),
+  const latencyLines = [
+    createLine("p50", "--teal", null, percentile(50)),
+    createLine("p99", "--violet", null, percentile(99)),
+    createLine("max", "--faint", null, ({ longestMs }) => longestMs),
   ];
   const longestMs = seconds.reduce((longest, second) => Math.max(longest, second.longestMs), 10);
-  const shared = { times, events, selectedTime, onSelect: setSelectedTime };
+  const sharedChartProps = { times, events, selectedTime, onSelect: setSelectedTime };
   return (
     <div class="columns">
       <Chart
         title="Requests per second"
-        lines={requests}
-        scale={chooseScale(requests.map(({ values }) => values))}
-        {...shared}
+        lines={requestLines}
+        scale={chooseScale(requestLines.map(({ values }) => values))}
+        {...sharedChartProps}
       />
       <Chart
         title="Latency in milliseconds"
-        lines={latencies}
+        lines={latencyLines}
         scale={logarithmicScale(longestMs, 0.1)}
-        {...shared}
+        {...sharedChartProps}
       />
     </div>
   );

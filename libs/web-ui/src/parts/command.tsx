@@ -2,9 +2,9 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { commandParts } from "../values/commands";
 
-const CONFIRMATION_MS = 1500;
+const COPIED_CONFIRMATION_MS = 1500;
 
-/** Returns a function that puts a text into the clipboard, and whether it has just done so. */
+/** A hook that returns `copy`, which puts a text on the clipboard, and `isCopied`, which is true for a moment after a copy. */
 export function useCopy(): { readonly copy: (text: string) => void; readonly isCopied: boolean } {
   const [isCopied, setCopied] = useState(false);
   const copy = (text: string): void => {
@@ -13,18 +13,18 @@ export function useCopy(): { readonly copy: (text: string) => void; readonly isC
       event.clipboardData?.setData("text/plain", text);
     };
     document.addEventListener("copy", fillClipboard);
-    // Safari sends the event only while something is selected.
+    // Safari fires the "copy" event only while something is selected.
     getSelection()?.selectAllChildren(document.querySelector("header h1")!);
     // oxlint-disable-next-line typescript/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
     setCopied(document.execCommand("copy"));
     getSelection()?.removeAllRanges();
     document.removeEventListener("copy", fillClipboard);
-    window.setTimeout(() => setCopied(false), CONFIRMATION_MS);
+    window.setTimeout(() => setCopied(false), COPIED_CONFIRMATION_MS);
   };
   return { copy, isCopied };
 }
 
-/** A command with a button that copies it. */
+/** Shows a shell command, with a button that copies it to the clipboard. */
 export function Command({ text }: { readonly text: string }): VNode {
   const { copy, isCopied } = useCopy();
   return (

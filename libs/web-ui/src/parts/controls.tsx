@@ -1,5 +1,4 @@
-// The controls by which a user changes what a view shows. Each keeps its DOM element while the URL changes,
-// and so keeps the focus.
+// The form controls with which a user changes what a view shows. Each control keeps its DOM element when the URL changes, so that it keeps the keyboard focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { goTo, useRoute } from "../router";
@@ -16,7 +15,7 @@ export function submitHandler(
   };
 }
 
-/** A field of a search form. What the user types stays until `value` changes. */
+/** A text field of a search form. The text that the user has typed is kept until the `value` prop changes. */
 export function Field({
   label,
   name,
@@ -79,10 +78,7 @@ export function Toggle({
   );
 }
 
-/**
- * The Previous and Next buttons of a paginated list. They stand above the list, so that a keyboard reaches
- * them at once.
- */
+/** The Previous and Next buttons of a paginated list. The buttons are placed above the list, so that a keyboard user reaches them without tabbing through the list. */
 export function Pager({
   list,
   itemsLabel,
@@ -96,11 +92,11 @@ export function Pager({
   readonly next: string | undefined;
 }): VNode | null {
   const route = useRoute();
-  const starts = pageStarts(route, list);
-  const wasNeeded = useRef(false);
-  wasNeeded.current ||= starts.length > 0 || next !== undefined;
-  if (!wasNeeded.current) return null;
-  const button = (label: string, targetStarts: readonly string[] | undefined): VNode => (
+  const currentPageStarts = pageStarts(route, list);
+  const hasHadSeveralPages = useRef(false);
+  hasHadSeveralPages.current ||= currentPageStarts.length > 0 || next !== undefined;
+  if (!hasHadSeveralPages.current) return null;
+  const renderButton = (label: string, targetStarts: readonly string[] | undefined): VNode => (
     <button
       aria-label={`${label} ${itemsLabel}`}
       aria-disabled={!targetStarts}
@@ -111,17 +107,14 @@ export function Pager({
   );
   return (
     <p class="pager">
-      {button("Previous", starts.length === 0 ? undefined : starts.slice(0, -1))}{" "}
-      <span>Page {starts.length + 1}</span>{" "}
-      {button("Next", next === undefined ? undefined : [...starts, next])}
+      {renderButton("Previous", currentPageStarts.length === 0 ? undefined : currentPageStarts.slice(0, -1))}{" "}
+      <span>Page {currentPageStarts.length + 1}</span>{" "}
+      {renderButton("Next", next === undefined ? undefined : [...currentPageStarts, next])}
     </p>
   );
 }
 
-/**
- * The heading of the details that the user has just opened. It takes the focus, which also scrolls it into
- * view on a small screen.
- */
+/** The heading of a details card that the user has just opened. The heading takes the focus, and on a small screen scrolls the card into view. */
 export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {
@@ -139,13 +132,13 @@ export function OpenedHeading({ children }: { readonly children: ComponentChildr
 
 /** A button that returns the focus to the list entry whose details are open. */
 export function BackToList(): VNode {
-  const back = (): void =>
+  const focusListEntry = (): void =>
     (
       document.querySelector<HTMLElement>(".list [aria-current=true]") ??
       document.querySelector<HTMLElement>("main input")
     )?.focus();
   return (
-    <button class="link" onClick={back}>
+    <button class="link" onClick={focusListEntry}>
       Back to the list
     </button>
   );

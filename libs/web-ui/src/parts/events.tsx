@@ -5,23 +5,19 @@ import { polled, useLive, type Live } from "../loading";
 import { StatusIcon } from "./status-icon";
 import { timeOfDayText, dayText } from "./times";
 
-const EVENTS = polled(readEvents, { everyMs: 3000, needs: "gateway" });
+const TIMELINE_SOURCE = polled(readEvents, { everyMs: 3000, needs: "gateway" });
 
-/** Follows the timeline. The oldest event comes first. */
+/** A hook that polls the cluster's timeline of events. The oldest event comes first. */
 export function useEvents(): Live<readonly ClusterEvent[]> {
-  return useLive(EVENTS, []);
+  return useLive(TIMELINE_SOURCE, []);
 }
 
-/**
- * Lists timeline events, grouped by day. `events` must be sorted newest first.
- *
- * @param props `events` has the newest first.
- */
+/** Lists timeline events, grouped by day. `events` must be sorted newest first. */
 export function Events({ events }: { readonly events: readonly ClusterEvent[] }): VNode {
-  const days = [...Map.groupBy(events, ({ time }) => dayText(time))];
+  const eventsByDay = [...Map.groupBy(events, ({ time }) => dayText(time))];
   return (
     <>
-      {days.map(([day, dayEvents]) => (
+      {eventsByDay.map(([day, dayEvents]) => (
         <div key={day} class="events">
           <h3>{day === dayText(Date.now()) ? "Today" : day}</h3>
           <ol>

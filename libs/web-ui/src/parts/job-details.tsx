@@ -12,16 +12,16 @@ import { Time } from "./times";
 import { Value } from "./value";
 
 const POLL_MS = 2000;
-const UNITS_MS: Readonly<Record<string, number>> = {
+const MS_BY_TIME_UNIT: Readonly<Record<string, number>> = {
   minutes: 60_000,
   seconds: 1000,
   hours: 3_600_000,
   days: 86_400_000,
 };
-/** The largest delay that can be entered. A larger number is a typing mistake in any unit. */
+/** The largest number that can be entered as a job's delay. Whatever the time unit, a larger number is surely a typo. */
 const DELAY_MAX = 100_000;
 
-/** One job of a queue, and what an operator can do with it. */
+/** Shows one job of a work queue, with the actions that an operator can take on the job. */
 export function JobDetails({
   queue,
   id,
@@ -97,23 +97,23 @@ function JobActions({
   readonly write: Write;
 }): VNode {
   const { uniqueId, state } = job;
-  const change = (run: (jobs: QueueJobs) => Promise<boolean>): void =>
+  const submitJobChange = (run: (jobs: QueueJobs) => Promise<boolean>): void =>
     write.submit(async () => {
       if (!(await run(queueNamed(queue)))) throw new Error(`it is no longer ${state}`);
     });
   const cancel = (): void => {
     if (confirm(`Cancel the job ${keyLabel(printable(job.id))}? Its payload is deleted.`))
-      change((jobs) => jobs.cancel(uniqueId));
+      submitJobChange((jobs) => jobs.cancel(uniqueId));
   };
   const reschedule = submitHandler((field) => {
-    const delayMs = Math.round(Number(field("delay")) * UNITS_MS[field("unit")]!);
-    change((jobs) => jobs.reschedule(uniqueId, delayMs));
+    const delayMs = Math.round(Number(field("delay")) * MS_BY_TIME_UNIT[field("unit")]!);
+    submitJobChange((jobs) => jobs.reschedule(uniqueId, delayMs));
   });
   if (state === "running") return <p class="quiet">A running job can't be changed.</p>;
   return (
     <form onSubmit={reschedule}>
       {state === "dead" ? (
-        <WriteButton key="retry" write={write} onPress={() => change((jobs) => jobs.retry(uniqueId))}>
+        <WriteButton key="retry" write={write} onPress={() => submitJobChange((jobs) => jobs.retry(uniqueId))}>
           Retry
         </WriteButton>
       ) : (
@@ -123,7 +123,7 @@ function JobActions({
             <input name="delay" type="number" min={0} max={DELAY_MAX} step="any" defaultValue="0" required />
           </label>
           <select name="unit" aria-label="Unit">
-            {Object.keys(UNITS_MS).map((unit) => (
+            {Object.keys(MS_BY_TIME_UNIT).map((unit) => (
               <option>{unit}</option>
             ))}
           </select>

@@ -35,10 +35,10 @@ export function KeyDetails({
   const live = useLive(keyHistory(name, wantsFullHistory), [name, wantsFullHistory]);
   const quotedKey = quoteKeyForShell(name);
   const versions = live.value?.versions ?? [];
-  const newest = versions.find(({ value }) => value !== undefined)?.value;
+  const newestValue = versions.find(({ value }) => value !== undefined)?.value;
   const isSecret = useMemo(
-    () => newest !== undefined && describeObject(name, newest)?.hasHidden === true,
-    [name, newest],
+    () => newestValue !== undefined && describeObject(name, newestValue)?.hasHidden === true,
+    [name, newestValue],
   );
   return (
     <div class="stack opened">
@@ -133,8 +133,8 @@ function EarlierVersion({
 }
 
 function MissingKeyNotice({ versions }: KeyHistory): VNode {
-  const [newest] = versions;
-  const deletion = newest?.value === undefined ? newest : undefined;
+  const [newestVersion] = versions;
+  const deletion = newestVersion?.value === undefined ? newestVersion : undefined;
   const hasEarlierValue = versions.some(({ value }) => value !== undefined);
   return (
     <p>
@@ -177,15 +177,15 @@ function History({
   readonly history: KeyHistory;
   readonly showSecrets: boolean;
 }): VNode {
-  const { versions, compactRevision, isFullHistory: isWhole } = history;
+  const { versions, compactRevision, isFullHistory } = history;
   const route = useRoute();
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
-  const expanded = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
-  const newest = versions.find(({ value }) => value !== undefined)?.value;
-  const isObject = useMemo(() => newest !== undefined && "object" in decodeValue(newest), [newest]);
+  const expandedRevisions = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
+  const newestValue = versions.find(({ value }) => value !== undefined)?.value;
+  const isKubernetesObject = useMemo(() => newestValue !== undefined && "object" in decodeValue(newestValue), [newestValue]);
   return (
     <>
-      {isObject && (
+      {isKubernetesObject && (
         <Toggle isOn={route.noise === true} set={(noise) => replaceRoute({ ...route, noise })}>
           Show noise: status and managedFields
         </Toggle>
@@ -193,12 +193,12 @@ function History({
       {versions.map((version, index) => (
         <div key={version.revision} class="change">
           <button
-            aria-expanded={expanded.includes(`${version.revision}`)}
-            onClick={() => replaceRoute({ ...route, expanded: toggleItem(expanded, `${version.revision}`) })}
+            aria-expanded={expandedRevisions.includes(`${version.revision}`)}
+            onClick={() => replaceRoute({ ...route, expanded: toggleItem(expandedRevisions, `${version.revision}`) })}
           >
             <ChangeTitle version={version} time={times.get(version.revision)} />
           </button>
-          {expanded.includes(`${version.revision}`) && (
+          {expandedRevisions.includes(`${version.revision}`) && (
             <Change
               version={version}
               older={versions[index + 1]}
@@ -220,7 +220,7 @@ function History({
           <code>quorate history KEY</code> shows older versions.
         </p>
       ) : (
-        !isWhole && <button onClick={() => goTo({ ...route, whole: true })}>Look further back</button>
+        !isFullHistory && <button onClick={() => goTo({ ...route, whole: true })}>Look further back</button>
       )}
     </>
   );
@@ -254,12 +254,7 @@ function ChangeTitle({
   );
 }
 
-/**
- * Shows what a version has changed. `older` is the next version in the list, and compacted ones may lie
- * between the two.
- *
- * @param props `older` is the next version in the list. Compacted ones may lie between the two.
- */
+/** Shows the diff that a version of a key introduced. `older` is the next older version in the history list; compacted versions may lie between the two. */
 function Change({
   version,
   older,
@@ -271,17 +266,17 @@ function Change({
 }): VNode {
   const route = useRoute();
   const { key, value } = version;
-  const before = older?.version === version.version - 1 ? older.value : undefined;
+  const previousValue = older?.version === version.version - 1 ? older.value : undefined;
   const comparison = useMemo(() => {
-    const compared = before && value && compareValues(key, before, value, options);
-    return compared && { writer: compared.writer, lines: comparisonLines(compared) };
-  }, [before, value, options.showSecrets, options.showNoise, options.earliest]);
+    const valueComparison = previousValue && value && compareValues(key, previousValue, value, options);
+    return valueComparison && { writer: valueComparison.writer, lines: comparisonLines(valueComparison) };
+  }, [previousValue, value, options.showSecrets, options.showNoise, options.earliest]);
   const linkedVersion = value ? version : older?.value && older;
   return (
     <div class="loaded">
       {comparison?.writer !== undefined && <p class="quiet">Written by {keyLabel(comparison.writer)}</p>}
       {comparison && <Differences lines={comparison.lines} />}
-      {value && version.version > 1 && !before && (
+      {value && version.version > 1 && !previousValue && (
         <p class="quiet">The version before this one is not known.</p>
       )}
       {linkedVersion && (

@@ -21,32 +21,32 @@ export function KeyEditor({
 }: {
   readonly name: string;
   readonly history: KeyHistory;
-  /** The value is a Secret that the user has not asked to see. */
+  /** True if the value is a Kubernetes Secret that the user has not chosen to reveal. */
   readonly isHidden: boolean;
 }): VNode {
   const [draft, setDraft] = useState<Draft>();
   const write = useWrite();
   const container = useFocusAfterSwitch(draft !== undefined);
-  const change = (baseVersion: KeyVersion | undefined, value: Uint8Array | undefined): void =>
+  const submitKeyChange = (baseVersion: KeyVersion | undefined, value: Uint8Array | undefined): void =>
     write.submit(async () => {
       await changeKey(name, baseVersion, value);
       setDraft(undefined);
     });
-  const edit = (nextDraft: Draft | undefined): void => {
+  const replaceDraft = (nextDraft: Draft | undefined): void => {
     write.dismiss();
     setDraft(nextDraft);
   };
-  const remove = (): void => {
-    if (confirm(`Delete ${keyLabel(name)}?`)) change(current, undefined);
+  const confirmAndDelete = (): void => {
+    if (confirm(`Delete ${keyLabel(name)}?`)) submitKeyChange(current, undefined);
   };
   const text = current?.value ? decodePlainText(current.value) : "";
-  // A text field would silently drop carriage returns.
+  // A value with carriage returns can't be edited, because a textarea would silently drop them.
   const isEditable = text !== undefined && !text.includes("\r") && !isHidden;
-  const deleted = current ? undefined : versions.find(({ value }) => value !== undefined);
+  const lastVersionBeforeDeletion = current ? undefined : versions.find(({ value }) => value !== undefined);
   return (
     <div ref={container} class="loaded">
       {draft ? (
-        <form onSubmit={submitHandler(() => change(draft.baseVersion, new TextEncoder().encode(draft.text)))}>
+        <form onSubmit={submitHandler(() => submitKeyChange(draft.baseVersion, new TextEncoder().encode(draft.text)))}>
           <textarea
             aria-label="New value"
             rows={8}
@@ -55,25 +55,25 @@ export function KeyEditor({
             onInput={({ currentTarget }) => setDraft({ ...draft, text: currentTarget.value })}
           />
           <WriteButton write={write}>Save</WriteButton>
-          <WriteButton write={write} onPress={() => edit(undefined)}>
+          <WriteButton write={write} onPress={() => replaceDraft(undefined)}>
             Cancel
           </WriteButton>
         </form>
       ) : (
         <p class="buttons">
           {isEditable && (
-            <WriteButton write={write} onPress={() => edit({ baseVersion: current, text })}>
+            <WriteButton write={write} onPress={() => replaceDraft({ baseVersion: current, text })}>
               {current ? "Edit" : "Create"}
             </WriteButton>
           )}
           {current && (
-            <WriteButton write={write} onPress={remove}>
+            <WriteButton write={write} onPress={confirmAndDelete}>
               Delete
             </WriteButton>
           )}
-          {deleted && (
-            <WriteButton write={write} onPress={() => change(undefined, deleted.value)}>
-              Bring back revision {deleted.revision}
+          {lastVersionBeforeDeletion && (
+            <WriteButton write={write} onPress={() => submitKeyChange(undefined, lastVersionBeforeDeletion.value)}>
+              Bring back revision {lastVersionBeforeDeletion.revision}
             </WriteButton>
           )}
         </p>
@@ -83,17 +83,14 @@ export function KeyEditor({
   );
 }
 
-/**
- * Moves the focus when the form and the buttons replace each other. It would otherwise be lost with the
- * removed element.
- */
-function useFocusAfterSwitch(isOpen: boolean): { current: HTMLDivElement | null } {
+/** Moves the keyboard focus when the edit form replaces the buttons, or the buttons replace the form. Otherwise the focus would be lost along with the removed element. */
+function useFocusAfterSwitch(isFormOpen: boolean): { current: HTMLDivElement | null } {
   const container = useRef<HTMLDivElement>(null);
-  const wasOpen = useRef(isOpen);
+  const wasOpen = useRef(isFormOpen);
   useLayoutEffect(() => {
-    if (wasOpen.current !== isOpen)
+    if (wasOpen.current !== isFormOpen)
       container.current!.querySelector<HTMLElement>("textarea, button")?.focus();
-    wasOpen.current = isOpen;
-  }, [isOpen]);
+    wasOpen.current = isFormOpen;
+  }, [isFormOpen]);
   return container;
 }

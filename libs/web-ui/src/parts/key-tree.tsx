@@ -45,19 +45,16 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/**
- * Returns the entries that belong to this page. The first page also includes the large entries of later
- * pages, for rankings by size.
- */
+/** Returns the entries of a usage report that belong to the current page. The filter is needed because the report for the first page also includes the large entries of later pages, for rankings by size. */
 function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
-  const end = keyRange(next).start;
-  // `next` may be the first key of a directory, whose own name comes before it.
-  const isLater = ({ name, isPrefix }: UsageEntry): boolean => {
+  const nextPageStart = keyRange(next).start;
+  // `next` may be the first key under a prefix. That prefix sorts before the key, but belongs to the next page too.
+  const isOnLaterPage = ({ name, isPrefix }: UsageEntry): boolean => {
     const { start } = keyRange(name);
-    return start >= end || (isPrefix && end.startsWith(start));
+    return start >= nextPageStart || (isPrefix && nextPageStart.startsWith(start));
   };
-  return entries.filter((entry) => !isLater(entry));
+  return entries.filter((entry) => !isOnLaterPage(entry));
 }
 
 function TreeNode({
@@ -70,8 +67,8 @@ function TreeNode({
   readonly entry: UsageEntry;
 }): VNode {
   const { name, isPrefix, keys, bytes } = entry;
-  const parent = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-  const label = keyLabel((name.startsWith(parent) && name.slice(parent.length)) || name);
+  const parentPrefix = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+  const label = keyLabel((name.startsWith(parentPrefix) && name.slice(parentPrefix.length)) || name);
   if (!isPrefix)
     return (
       <li>

@@ -31,7 +31,7 @@ export interface TableProps {
   readonly empty: string;
 }
 
-/** The most columns that fit on a narrow screen. */
+/** The maximum number of table columns that fit on a narrow screen. */
 const NARROW_COLUMNS_MAX = 6;
 
 /**

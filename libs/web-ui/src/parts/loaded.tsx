@@ -5,12 +5,7 @@ import { isPermanentError, reloadAll, type Live } from "../loading";
 import type { Write } from "../writing";
 import { Age } from "./times";
 
-/**
- * Shows the value of a source, and says if it is missing or stale. The prop `to` completes the error message
- * "Can't …".
- *
- * @param props `to` completes "Can't …".
- */
+/** Renders the value of a data source, or a notice if the value is loading, has failed to load, or is stale. The prop `to` names the action, and completes the error message "Can't …". */
 export function Loaded<T>({
   live: { value, error, currentAt },
   to,
@@ -42,12 +37,7 @@ export function Loaded<T>({
   );
 }
 
-/**
- * Says why a write has failed, and whether it may have been applied. The prop `to` completes the error
- * message "Can't …".
- *
- * @param props `to` completes "Can't …".
- */
+/** Shows why a write has failed, and whether the write may have been applied anyway. The prop `to` names the action, and completes the error message "Can't …". */
 export function WriteFailure({
   write: { error },
   to,
@@ -56,11 +46,11 @@ export function WriteFailure({
   readonly to: string;
 }): VNode | null {
   if (error === undefined) return null;
-  const isUnknown =
+  const isOutcomeUnknown =
     error instanceof NoResponseError || (error instanceof RefusedError && error.isOutcomeUnknown);
   return (
     <p role="alert" class="failure">
-      {isUnknown
+      {isOutcomeUnknown
         ? `The outcome is unknown: ${error.message}. The cluster may have applied the change, or may still do so. This view shows the result once the cluster answers.`
         : `Can't ${to}: ${error.message}. This attempt has changed nothing.`}
     </p>
@@ -77,15 +67,15 @@ export function WriteButton({
   readonly onPress?: () => void;
   readonly children: ComponentChildren;
 }): VNode {
-  const click = (event: MouseEvent): void => {
+  const handleClick = (event: MouseEvent): void => {
     // Double clicks are ignored. After a fast write, the second click would hit the button that has replaced
     // the first one.
     if (event.detail > 1 || write.isRunning) event.preventDefault();
     else onPress?.();
   };
-  // It uses `aria-disabled`, because a disabled button would lose the focus.
+  // The button uses `aria-disabled`, because a button with `disabled` would lose the keyboard focus.
   return (
-    <button type={onPress ? "button" : "submit"} aria-disabled={write.isRunning} onClick={click}>
+    <button type={onPress ? "button" : "submit"} aria-disabled={write.isRunning} onClick={handleClick}>
       {children}
     </button>
   );

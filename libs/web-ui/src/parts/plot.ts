@@ -7,7 +7,7 @@ export interface Line {
   readonly name: string;
   /** The name of a CSS variable in page.css. */
   readonly colour: string;
-  /** One value for each time. `null` is a gap. */
+  /** One value for each time on the x-axis. `null` leaves a gap in the line. */
   readonly values: readonly (number | null)[];
 }
 
@@ -19,7 +19,7 @@ export interface PlotData {
   readonly selectedTime: number | undefined;
 }
 
-const HEIGHT = 190;
+const PLOT_HEIGHT_PX = 190;
 const FONT = "12px system-ui, sans-serif";
 const MARKER_SIZE = 5;
 
@@ -32,12 +32,12 @@ export class Plot {
   constructor(container: HTMLElement, data: PlotData) {
     this.#data = data;
     this.#plot = new uPlot(
-      { ...this.#options(), width: container.clientWidth, height: HEIGHT },
+      { ...this.#options(), width: container.clientWidth, height: PLOT_HEIGHT_PX },
       toUplotData(data),
       container,
     );
     this.#resizeObserver = new ResizeObserver(() =>
-      this.#plot.setSize({ width: container.clientWidth, height: HEIGHT }),
+      this.#plot.setSize({ width: container.clientWidth, height: PLOT_HEIGHT_PX }),
     );
     this.#resizeObserver.observe(container);
   }
@@ -62,21 +62,21 @@ export class Plot {
   }
 
   #options(): Omit<uPlot.Options, "width" | "height"> {
-    const heights = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
-    const axis = { font: FONT, stroke: () => colourOf("--quiet"), ticks: { show: false } };
+    const tickHeights = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
+    const sharedAxisOptions = { font: FONT, stroke: () => resolveCssColour("--quiet"), ticks: { show: false } };
     return {
       legend: { show: false },
       cursor: { show: false },
       padding: [12, 8, 0, 0],
-      scales: { y: { range: () => [0, heights().at(-1)!] } },
+      scales: { y: { range: () => [0, tickHeights().at(-1)!] } },
       axes: [
         {
-          ...axis,
+          ...sharedAxisOptions,
           size: 26,
           space: 84,
           incrs: [10, 15, 30, 60, 120],
           grid: { show: false },
-          // A label at the right edge would be cut.
+          // A label near the right edge is omitted, because it would be clipped.
           values: (plot, times) =>
             times.map((time) =>
               plot.valToPos(time, "x") > plot.bbox.width / uPlot.pxRatio - 20
@@ -85,10 +85,10 @@ export class Plot {
             ),
         },
         {
-          ...axis,
+          ...sharedAxisOptions,
           size: () => 14 + 7 * numberText(this.#data.scale.ticks.at(-1)!).length,
-          grid: { stroke: () => colourOf("--line"), width: 1 },
-          splits: heights,
+          grid: { stroke: () => resolveCssColour("--line"), width: 1 },
+          splits: tickHeights,
           values: () => this.#data.scale.ticks.map(numberText),
         },
       ],
@@ -96,9 +96,9 @@ export class Plot {
       series: [
         {},
         ...this.#data.lines.toReversed().map(({ colour }) => ({
-          stroke: () => colourOf(colour),
+          stroke: () => resolveCssColour(colour),
           width: 1.5,
-          points: { show: false, size: 4, fill: () => colourOf(colour), filter: isolatedPoints },
+          points: { show: false, size: 4, fill: () => resolveCssColour(colour), filter: isolatedPoints },
         })),
       ],
       hooks: { draw: [(plot) => this.#drawMarkers(plot)] },
@@ -111,8 +111,8 @@ export class Plot {
     const size = MARKER_SIZE * uPlot.pxRatio;
     const drawVerticalLine = (time: number, colour: string, dashes: number[]): number => {
       const x = plot.valToPos(Math.min(time, times.at(-1)!), "x", true);
-      ctx.fillStyle = colourOf(colour);
-      ctx.strokeStyle = colourOf(colour);
+      ctx.fillStyle = resolveCssColour(colour);
+      ctx.strokeStyle = resolveCssColour(colour);
       ctx.setLineDash(dashes);
       ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
       return x;
@@ -133,7 +133,7 @@ export class Plot {
 }
 
 function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
-  // A red line along the axis would look like a fault, so a zero is drawn only beside another value.
+  // A red "failed" line that runs along the x-axis would look like a fault. So a zero is drawn only next to a non-zero value.
   const heights = lines.map(({ values }) =>
     values.map((value, index) =>
       value !== null && (value || values[index - 1] || values[index + 1]) ? scale.heightOf(value) : null,
@@ -142,12 +142,12 @@ function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
   return [[...times], ...heights.reverse()];
 }
 
-/** Returns the indexes of the values between two gaps. They have no line, so they get a dot. */
+/** Returns the indexes of the values that have a gap on both sides. No line passes through such a value, so it is drawn as a dot. */
 function isolatedPoints(plot: uPlot, series: number): number[] {
-  const values = Array.from(plot.data[series]!, (value) => typeof value === "number");
-  return [...values.keys()].filter((index) => values[index] && !values[index - 1] && !values[index + 1]);
+  const hasValue = Array.from(plot.data[series]!, (value) => typeof value === "number");
+  return [...hasValue.keys()].filter((index) => hasValue[index] && !hasValue[index - 1] && !hasValue[index + 1]);
 }
 
-function colourOf(variable: string): string {
-  return getComputedStyle(document.documentElement).getPropertyValue(variable);
+function resolveCssColour(cssVariable: string): string {
+  return getComputedStyle(document.documentElement).getPropertyValue(cssVariable);
 }

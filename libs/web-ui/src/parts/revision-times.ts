@@ -3,26 +3,23 @@ import { useRef } from "preact/hooks";
 import { readRevisionTimes } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 
-/** The polling interval, which batches the requests for a key that changes many times a second. */
-const BATCH_MS = 300;
+/** The polling interval for the write times of revisions. Polling batches the requests if a key changes many times a second. */
+const POLL_INTERVAL_MS = 300;
 
-interface Times {
+interface LoadedRevisionTimes {
   readonly requestKey: string;
   readonly byRevision: ReadonlyMap<number, RevisionTime>;
 }
 
-/**
- * Returns the write times of these revisions, as far as they are known. Errors are ignored: the times never
- * go stale, and without them the web UI only shows less.
- */
+/** A hook that returns the known write times of these revisions. Errors are ignored: write times never go stale, and without them the web UI merely shows less detail. */
 export function useRevisionTimes(revisions: readonly number[]): ReadonlyMap<number, RevisionTime> {
-  const latest = useRef(revisions);
-  latest.current = revisions;
-  const load = async (signal: AbortSignal, last: Times | undefined): Promise<Times> => {
-    const requested = latest.current.slice(0, TIMED_REVISIONS_MAX);
-    if (last?.requestKey === requested.join()) return last;
-    const times = requested.length === 0 ? [] : await readRevisionTimes(requested, signal);
-    return { requestKey: requested.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
+  const latestRevisions = useRef(revisions);
+  latestRevisions.current = revisions;
+  const load = async (signal: AbortSignal, lastTimes: LoadedRevisionTimes | undefined): Promise<LoadedRevisionTimes> => {
+    const requestedRevisions = latestRevisions.current.slice(0, TIMED_REVISIONS_MAX);
+    if (lastTimes?.requestKey === requestedRevisions.join()) return lastTimes;
+    const times = requestedRevisions.length === 0 ? [] : await readRevisionTimes(requestedRevisions, signal);
+    return { requestKey: requestedRevisions.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
   };
-  return useLive(polled(load, { everyMs: BATCH_MS, needs: "gateway" }), []).value?.byRevision ?? new Map();
+  return useLive(polled(load, { everyMs: POLL_INTERVAL_MS, needs: "gateway" }), []).value?.byRevision ?? new Map();
 }

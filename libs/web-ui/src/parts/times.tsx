@@ -2,23 +2,23 @@ import { durationText, type RevisionTime } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
-const DAY = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
-/** From this uncertainty on, a time is shown without seconds. */
-const APPROXIMATE_MS = 10_000;
-/** From this uncertainty on, only the upper bound of a time is shown. */
-const UPPER_BOUND_ONLY_MS = 10 * 60_000;
+const TIME_OF_DAY_FORMAT = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const DATE_FORMAT = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
+/** If a revision's write time is uncertain by at least this much, the time is shown without seconds. */
+const APPROXIMATE_UNCERTAINTY_MS = 10_000;
+/** If a revision's write time is uncertain by at least this much, only its upper bound is shown. */
+const UPPER_BOUND_UNCERTAINTY_MS = 10 * 60_000;
 
 /** Returns the time of day in the browser's time zone. */
 export function timeOfDayText(time: number): string {
-  return CLOCK.format(time);
+  return TIME_OF_DAY_FORMAT.format(time);
 }
 
 export function dayText(time: number): string {
-  return DAY.format(time);
+  return DATE_FORMAT.format(time);
 }
 
-/** Shows a time, with its date unless that is today. */
+/** Shows a time of day, preceded by the date unless the date is today. */
 export function Time({
   time,
   isVague = false,
@@ -26,9 +26,9 @@ export function Time({
   readonly time: number;
   readonly isVague?: boolean;
 }): VNode {
-  const iso = new Date(time).toISOString();
+  const isoTime = new Date(time).toISOString();
   return (
-    <time dateTime={iso} title={iso}>
+    <time dateTime={isoTime} title={isoTime}>
       {dayText(time) !== dayText(Date.now()) && `${dayText(time)}, `}
       {timeOfDayText(time).slice(0, isVague ? 5 : 8)}
     </time>
@@ -52,14 +52,14 @@ export function Age({ time }: { readonly time: number }): VNode {
 
 /** Shows when a revision was written, with no more precision than is known. */
 export function WrittenAt({ earliest, latest }: RevisionTime): VNode {
-  const isVague = latest - earliest >= APPROXIMATE_MS;
-  const isUpperBoundOnly = latest - earliest >= UPPER_BOUND_ONLY_MS;
+  const isApproximate = latest - earliest >= APPROXIMATE_UNCERTAINTY_MS;
+  const isUpperBoundOnly = latest - earliest >= UPPER_BOUND_UNCERTAINTY_MS;
   return (
     <>
-      {isVague && (isUpperBoundOnly ? "before " : "about ")}
+      {isApproximate && (isUpperBoundOnly ? "before " : "about ")}
       <Time
         time={isUpperBoundOnly ? latest : (earliest + latest) / 2}
-        isVague={isVague && !isUpperBoundOnly}
+        isVague={isApproximate && !isUpperBoundOnly}
       />
     </>
   );

@@ -26,7 +26,7 @@ export function Value({
     [value, key, revision, showSecrets],
   );
   const { copy, isCopied } = useCopy();
-  const cutCharacters = text.length - SHOWN_CHARACTERS_MAX;
+  const truncatedCharacterCount = text.length - SHOWN_CHARACTERS_MAX;
   return (
     <>
       <p class="buttons">
@@ -38,10 +38,10 @@ export function Value({
         )}{" "}
         {!hasHidden && <button onClick={() => download(value, fileName)}>Download</button>}
       </p>
-      {(cutCharacters > 0 || cutBytes > 0) && (
+      {(truncatedCharacterCount > 0 || cutBytes > 0) && (
         <p class="notice">
           This value is cut: its last{" "}
-          {cutBytes > 0 ? sizeText(cutBytes) : `${numberText(cutCharacters)} characters`} are not shown.{" "}
+          {cutBytes > 0 ? sizeText(cutBytes) : `${numberText(truncatedCharacterCount)} characters`} are not shown.{" "}
           {copyText === undefined ? "Download gives" : "Copy and Download give"} all of it.
         </p>
       )}

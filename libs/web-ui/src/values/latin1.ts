@@ -1,4 +1,4 @@
-/** Returns a string with one character for each byte. It uses no `Buffer`, which browsers lack. */
+/** Converts bytes to a string with one character for each byte. Avoids `Buffer`, which browsers lack. */
 export function bytesToLatin1(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);

@@ -1,11 +1,9 @@
-const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const STRICT_UTF8_DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/**
- * Returns `undefined` unless the bytes are UTF-8 without control characters other than tabs and line ends.
- */
+/** Decodes bytes as UTF-8 text. Returns `undefined` if they are invalid UTF-8, or contain control characters other than tabs and line breaks. */
 export function decodePlainText(bytes: Uint8Array): string | undefined {
   try {
-    const text = DECODER.decode(bytes);
+    const text = STRICT_UTF8_DECODER.decode(bytes);
     return /[^\P{Cc}\t\n\r]/u.test(text) ? undefined : text;
   } catch {
     return undefined;

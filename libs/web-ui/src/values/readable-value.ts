@@ -6,14 +6,11 @@ export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
   readonly title: string;
   readonly text: string;
-  /**
-   * The text for the Copy button: text as it is stored, and a Kubernetes object as it is shown. Missing for
-   * binary values.
-   */
+  /** The text that the Copy button copies: a text value exactly as stored, or a Kubernetes object as displayed. `undefined` for a binary value. */
   readonly copyText: string | undefined;
   /** How many bytes at the end were truncated from `text`. */
   readonly cutBytes: number;
-  /** True if `text` hides a Secret's data. */
+  /** True if the value is a Kubernetes Secret whose data are hidden in `text`. */
   readonly hasHidden: boolean;
 }
 
@@ -24,28 +21,26 @@ export interface ValueContext {
 }
 
 const PREVIEW_BYTES_MAX = 1024;
-const DUMP_BYTES_MAX = 16 * 1024;
-const DUMP_LINE_BYTES = 16;
-/**
- * Deeper levels aren't indented further. Otherwise a megabyte of brackets would become terabytes of spaces.
- */
+const HEX_DUMP_BYTES_MAX = 16 * 1024;
+const HEX_DUMP_LINE_BYTES = 16;
+/** The maximum indentation depth of pretty-printed JSON. Without a limit, a megabyte of nested brackets would become terabytes of spaces. */
 const INDENT_MAX = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
 export function readableValue(value: Uint8Array, { key, ...options }: ValueContext): ReadableValue {
   const defaults = { cutBytes: 0, hasHidden: false };
   if (value.length === 0) return { ...defaults, title: "Empty", text: "", copyText: undefined };
-  const described = describeObject(key, value, options);
-  if (described !== undefined && (described.object !== undefined || described.hasHidden)) {
-    const { title, text, hasHidden } = described;
+  const objectDescription = describeObject(key, value, options);
+  if (objectDescription !== undefined && (objectDescription.object !== undefined || objectDescription.hasHidden)) {
+    const { title, text, hasHidden } = objectDescription;
     return { ...defaults, title, text, hasHidden, copyText: text || undefined };
   }
-  const text = described ? undefined : decodePlainText(value);
+  const text = objectDescription ? undefined : decodePlainText(value);
   if (text === undefined) {
-    const cutBytes = Math.max(0, value.length - DUMP_BYTES_MAX);
+    const cutBytes = Math.max(0, value.length - HEX_DUMP_BYTES_MAX);
     return {
       ...defaults,
-      title: described?.title ?? "Bytes",
+      title: objectDescription?.title ?? "Bytes",
       text: hexDump(value),
       copyText: undefined,
       cutBytes,
@@ -86,8 +81,8 @@ function isJson(text: string): boolean {
  */
 function indentJson(json: string): string {
   let depth = 0;
-  const newLine = (change: number): string => {
-    depth += change;
+  const newLine = (depthChange: number): string => {
+    depth += depthChange;
     return `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`;
   };
   return json.replace(JSON_TOKEN, (token) => {
@@ -100,13 +95,13 @@ function indentJson(json: string): string {
 
 function hexDump(value: Uint8Array): string {
   const lines: string[] = [];
-  for (let offset = 0; offset < Math.min(value.length, DUMP_BYTES_MAX); offset += DUMP_LINE_BYTES) {
-    const bytes = [...value.subarray(offset, offset + DUMP_LINE_BYTES)];
+  for (let offset = 0; offset < Math.min(value.length, HEX_DUMP_BYTES_MAX); offset += HEX_DUMP_LINE_BYTES) {
+    const bytes = [...value.subarray(offset, offset + HEX_DUMP_LINE_BYTES)];
     const hex = bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const letters = bytes
+    const asciiColumn = bytes
       .map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "."))
       .join("");
-    lines.push(`${offset.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_LINE_BYTES)} ${letters}`);
+    lines.push(`${offset.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * HEX_DUMP_LINE_BYTES)} ${asciiColumn}`);
   }
   return lines.join("\n");
 }

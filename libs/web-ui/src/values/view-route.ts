@@ -8,23 +8,20 @@ export interface ViewRoute {
   readonly key?: string | undefined;
   /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /**
-   * The pagination of each list: where its pages after the first begin, up to the shown one. See
-   * {@link pageStarts}.
-   */
+  /** The pagination state of all lists in the view. For each list, it holds the start of every page from the second up to the current page. See {@link pageStarts}. */
   readonly page?: readonly string[] | undefined;
   /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;
   /** The revisions of `key` whose diffs are expanded. Default: the newest. */
   readonly expanded?: readonly string[] | undefined;
-  /** Searches the whole history for versions of `key`. */
+  /** If true, the store's whole history is searched for versions of `key`. */
   readonly whole?: boolean | undefined;
-  /** Also shows the changes that Kubernetes' controllers make all the time. */
+  /** If true, the routine changes that Kubernetes' controllers make all the time are shown too. */
   readonly noise?: boolean | undefined;
   readonly namespace?: string | undefined;
-  /** The filter of a list: a kind of events, or of changes. */
+  /** The filter of a list: which kind of timeline events, or which kind of key changes, is shown. */
   readonly show?: string | undefined;
-  /** How far back a list of changes begins, until `from` is known. */
+  /** How far back in time a list of changes begins, such as "1h". The view resolves this period to the revision `from`. */
   readonly since?: string | undefined;
   /** The revision at which a list of changes begins. */
   readonly from?: number | undefined;
@@ -38,73 +35,73 @@ export interface ViewRoute {
 }
 
 /** Converts a field of the route to the values of a query parameter, and back. */
-interface Codec<T> {
+interface QueryParameterCodec<T> {
   read(texts: readonly string[]): T | undefined;
   write(value: T): readonly string[];
 }
 
-const TEXT: Codec<string> = {
+const TEXT_CODEC: QueryParameterCodec<string> = {
   read: ([text]) => text || undefined,
   write: (text) => (text === "" ? [] : [text]),
 };
-const COUNT: Codec<number> = {
+const COUNT_CODEC: QueryParameterCodec<number> = {
   read: ([text = ""]) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : undefined),
   write: (count) => [`${count}`],
 };
-const FLAG: Codec<boolean> = {
+const FLAG_CODEC: QueryParameterCodec<boolean> = {
   read: ([text]) => text === "yes" || undefined,
   write: (isSet) => (isSet ? ["yes"] : []),
 };
-/** An empty list differs from a missing one, so it is written as one empty value. */
-const LIST: Codec<readonly string[]> = {
+/** The codec of a list field. An empty list must be distinguishable from a missing list, so it is written as one empty value. */
+const LIST_CODEC: QueryParameterCodec<readonly string[]> = {
   read: (texts) => (texts.length === 0 ? undefined : texts.filter((text) => text !== "")),
   write: (texts) => (texts.length === 0 ? [""] : texts),
 };
 
-type Field = Exclude<keyof ViewRoute, "view">;
+type RouteField = Exclude<keyof ViewRoute, "view">;
 
-const CODECS: { readonly [Name in Field]: Codec<NonNullable<ViewRoute[Name]>> } = {
-  prefix: TEXT,
-  key: TEXT,
-  open: LIST,
-  page: LIST,
-  revision: COUNT,
-  expanded: LIST,
-  whole: FLAG,
-  noise: FLAG,
-  namespace: TEXT,
-  show: TEXT,
-  since: TEXT,
-  from: COUNT,
-  order: TEXT,
-  rows: COUNT,
-  queue: TEXT,
-  state: TEXT,
-  job: TEXT,
+const CODECS: { readonly [Name in RouteField]: QueryParameterCodec<NonNullable<ViewRoute[Name]>> } = {
+  prefix: TEXT_CODEC,
+  key: TEXT_CODEC,
+  open: LIST_CODEC,
+  page: LIST_CODEC,
+  revision: COUNT_CODEC,
+  expanded: LIST_CODEC,
+  whole: FLAG_CODEC,
+  noise: FLAG_CODEC,
+  namespace: TEXT_CODEC,
+  show: TEXT_CODEC,
+  since: TEXT_CODEC,
+  from: COUNT_CODEC,
+  order: TEXT_CODEC,
+  rows: COUNT_CODEC,
+  queue: TEXT_CODEC,
+  state: TEXT_CODEC,
+  job: TEXT_CODEC,
 };
-const FIELDS = Object.keys(CODECS) as Field[];
+const ROUTE_FIELDS = Object.keys(CODECS) as RouteField[];
 
 export function linkTo(route: ViewRoute): string {
-  const encodeField = <Name extends Field>(name: Name): readonly string[] => {
+  const encodeField = <Name extends RouteField>(name: Name): readonly string[] => {
     const value = route[name];
     return value === undefined ? [] : CODECS[name].write(value);
   };
-  const query = new URLSearchParams(FIELDS.flatMap((name) => encodeField(name).map((text) => [name, text])));
-  // A slash needs no escape here, and keys are full of them.
+  const query = new URLSearchParams(ROUTE_FIELDS.flatMap((name) => encodeField(name).map((text) => [name, text])));
+  // Slashes are left unescaped: they are legal in a URL's hash, and keys are full of them.
   return query.size === 0 ? `#${route.view}` : `#${route.view}?${query.toString().replaceAll("%2F", "/")}`;
 }
 
-/** Reads what {@link linkTo} has written. A malformed field counts as missing. */
+/** Parses a URL hash that {@link linkTo} has created. A malformed field counts as missing. */
 export function parseRoute(hash: string): ViewRoute {
   const [, view = "", query] = /^#?([^?]*)\??(.*)$/s.exec(hash)!;
   const values = new URLSearchParams(query);
   return {
     view,
-    ...Object.fromEntries(FIELDS.map((name) => [name, CODECS[name].read(values.getAll(name))])),
+    ...Object.fromEntries(ROUTE_FIELDS.map((name) => [name, CODECS[name].read(values.getAll(name))])),
   };
 }
 
-/** Returns the choice that a query parameter names, or else the first one. */
+/** Returns the element of `choices` that equals the query parameter `text`, or else the first element. */
 export function choiceOrFirst<Choice extends string>(
   choices: readonly Choice[],
   text: string | undefined,
@@ -122,8 +119,8 @@ export function pageStarts({ page = [] }: ViewRoute, list: string): string[] {
 }
 
 export function withPageStarts(route: ViewRoute, list: string, starts: readonly string[]): ViewRoute {
-  const others = (route.page ?? []).filter((entry) => !entry.startsWith(`${list}\n`));
-  const page = [...others, ...starts.map((start) => `${list}\n${start}`)];
+  const entriesOfOtherLists = (route.page ?? []).filter((entry) => !entry.startsWith(`${list}\n`));
+  const page = [...entriesOfOtherLists, ...starts.map((start) => `${list}\n${start}`)];
   return { ...route, page: page.length === 0 ? undefined : page };
 }
 

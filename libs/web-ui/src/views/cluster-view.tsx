@@ -36,7 +36,7 @@ const MEMBER_COLUMNS = [
   "Memory",
   "Version",
 ];
-const RECENT_EVENTS = 10;
+const RECENT_EVENT_COUNT = 10;
 
 export function ClusterView({ overview }: { readonly overview: Overview }): VNode {
   const timeline = useEvents();
@@ -112,7 +112,7 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
               allEvents.length === 0 ? (
                 <p class="quiet">No event is known.</p>
               ) : (
-                <Events events={allEvents.slice(-RECENT_EVENTS).reverse()} />
+                <Events events={allEvents.slice(-RECENT_EVENT_COUNT).reverse()} />
               )
             }
           </Loaded>
@@ -165,19 +165,19 @@ function unresponsiveCells(
   { members }: Overview,
   events: readonly ClusterEvent[],
 ): ComponentChildren[] {
-  // If no member responds, this gateway may be the one that is partitioned.
+  // If no member responds at all, the members may be fine, and this gateway may be partitioned from them.
   if (members.every(({ state }) => state === undefined))
     return [<span class="badge">unknown</span>, address, "This gateway can't ask it."];
-  const since = downSince(events, id) ?? silentSince;
+  const downSinceTime = downSince(events, id) ?? silentSince;
   return [
     <span class="badge error">down</span>,
     address,
     <span class="failure">
       {isUnstarted
         ? "never started"
-        : since !== undefined && (
+        : downSinceTime !== undefined && (
             <>
-              down since <Time time={since} />
+              down since <Time time={downSinceTime} />
             </>
           )}
     </span>,

@@ -29,10 +29,7 @@ import { choiceOrFirst, linkTo } from "../values/view-route";
 const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
 
-/**
- * Shows the changes in a Kubernetes namespace. A Secret's data stay hidden here. The view of its key shows
- * them on request.
- */
+/** Shows the changes in a Kubernetes namespace. The data of Secrets are always hidden in this view. The Keys view can reveal them on request. */
 export function KubernetesView(): VNode {
   const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
@@ -88,7 +85,7 @@ export function KubernetesView(): VNode {
   );
 }
 
-/** Returns the command that lists the same changes. */
+/** Returns the CLI command that lists the same changes as this view. */
 function equivalentCommand(namespace: string, prefix: string, since: string, showNoise: boolean): string {
   return [
     "quorate changes",
@@ -112,8 +109,8 @@ function Changes({
 }): VNode {
   const options = { prefix, showNoise };
   const toItem = (event: KeyEvent): KeyEvent | "noise" | undefined => {
-    const parsed = parseRegistryKey(event.key, prefix);
-    if (parsed === undefined || !isInNamespace(parsed, namespace)) return undefined;
+    const registryKey = parseRegistryKey(event.key, prefix);
+    if (registryKey === undefined || !isInNamespace(registryKey, namespace)) return undefined;
     return describeEvent(event, options).noise === undefined ? event : "noise";
   };
   const live = useLive(changeList({ key: prefix, from, withPrevious: true }, toItem), [

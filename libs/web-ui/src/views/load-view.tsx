@@ -17,20 +17,20 @@ import { Card, Table } from "../parts/layout";
 import { replaceRoute, useRoute } from "../router";
 import { choiceOrFirst } from "../values/view-route";
 
-const RANKING_ROWS = 8;
+const DEFAULT_RANKING_ROWS = 8;
 
 export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
   const route = useRoute();
   const sortBy = choiceOrFirst(LOAD_ORDERS, route.order);
-  const rows = Math.min(route.rows ?? RANKING_ROWS, ROWS_MAX);
+  const rowCount = Math.min(route.rows ?? DEFAULT_RANKING_ROWS, ROWS_MAX);
   const events = useEvents().value ?? [];
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity } = details;
-  // The table of connections has keys, so it needs the whole width.
-  const [connections, ...others] = RANKINGS.map((ranking) => (
+  // The table of the busiest connections shows keys, so it gets the full page width.
+  const [connectionsCard, ...otherRankingCards] = RANKINGS.map((ranking) => (
     <Card title={`Busiest ${ranking}`}>
       <Table
-        {...rankingTable(activity, ranking, rows, sortBy)}
+        {...rankingTable(activity, ranking, rowCount, sortBy)}
         numeric={[1, 2, 3, 4]}
         empty={ranking === "services" ? "No requests of NATS clients with a name." : "No requests."}
       />
@@ -48,15 +48,15 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
           choose={(chosen) => replaceRoute({ ...route, order: chosen })}
         />
         <Toggle
-          isOn={rows === ROWS_MAX}
+          isOn={rowCount === ROWS_MAX}
           set={(isOn) => replaceRoute({ ...route, rows: isOn ? ROWS_MAX : undefined })}
         >
           Show {ROWS_MAX} rows
         </Toggle>
       </p>
-      {connections}
+      {connectionsCard}
       <div class="columns">
-        {others}
+        {otherRankingCards}
         <Card title="Watchers">
           <Table {...watcherTable(details)} numeric={[1, 2]} empty="No gateway has reported yet." />
         </Card>

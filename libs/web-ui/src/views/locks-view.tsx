@@ -35,7 +35,7 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
     const { names, isComplete: isWhole } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole };
   };
-  // Without a leader the reads still succeed on one member's replica, but may be stale.
+  // Without a leader, these serializable reads are still served from one member's replica, but the result may be stale.
   const live = useLive(polled(load, { everyMs: POLL_MS }), [search]);
   const times = useRevisionTimes(
     live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
@@ -63,18 +63,18 @@ function lockCells(
   { name, contenders, length }: LockQueue,
   times: ReadonlyMap<number, RevisionTime>,
 ): ComponentChildren[] {
-  const [holder, ...waiting] = contenders as [Contender, ...Contender[]];
-  const time = times.get(holder.createRevision);
+  const [holder, ...waiters] = contenders as [Contender, ...Contender[]];
+  const requestedAt = times.get(holder.createRevision);
   return [
     <>
       <b>{keyLabel(name)}</b> <small>{holder.value.length > 0 ? "election" : "lock"}</small>
     </>,
     <ContenderLink contender={holder} />,
-    time && <WrittenAt {...time} />,
+    requestedAt && <WrittenAt {...requestedAt} />,
     numberText(length - 1),
-    waiting.length > 0 && (
+    waiters.length > 0 && (
       <ol class="queue">
-        {waiting.map((contender) => (
+        {waiters.map((contender) => (
           <li>
             <ContenderLink contender={contender} />
           </li>
@@ -87,9 +87,7 @@ function lockCells(
   ];
 }
 
-/**
- * Names a contender. An election's candidate names itself in its value. For a lock, only the lease is known.
- */
+/** Links to the key of a contender for a lock or election. An election candidate is labelled with its value, in which it names itself. A lock contender has no value, so it is labelled with its lease id. */
 function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>

@@ -88,16 +88,16 @@ function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNod
 function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
   const route = useRoute();
   const state = choiceOrFirst(JOB_STATES, route.state);
-  const after = pageStarts(route, JOB_LIST).at(-1);
+  const pageStart = pageStarts(route, JOB_LIST).at(-1);
   const summary = useLive(
     polled((signal) => queueNamed(name, signal).summary(), { everyMs: POLL_MS }),
     [name],
   );
   const page = useLive(
-    polled((signal) => queueNamed(name, signal).list(state, { after, limit: JOBS_PER_PAGE }), {
+    polled((signal) => queueNamed(name, signal).list(state, { after: pageStart, limit: JOBS_PER_PAGE }), {
       everyMs: POLL_MS,
     }),
-    [name, state, after],
+    [name, state, pageStart],
   );
   const jobCells = (job: JobRecord): ComponentChildren[] => [
     <a href={linkTo({ ...route, job: job.uniqueId })} aria-current={job.uniqueId === route.job}>
@@ -127,7 +127,7 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
               ]}
               numeric={[1]}
               rows={jobs.map(jobCells)}
-              empty={`No ${after === undefined ? "" : "further "}job is ${state}.`}
+              empty={`No ${pageStart === undefined ? "" : "further "}job is ${state}.`}
             />
           )}
         </Loaded>
@@ -149,7 +149,7 @@ function Summary({
 }): VNode {
   const write = useWrite();
   const { isPaused } = summary;
-  const toggle = (): void =>
+  const togglePaused = (): void =>
     write.submit(() => (isPaused ? queueNamed(name).resume() : queueNamed(name).pause()));
   return (
     <>
@@ -163,7 +163,7 @@ function Summary({
           </a>
         ))}
         {isEditing && (
-          <WriteButton write={write} onPress={toggle}>
+          <WriteButton write={write} onPress={togglePaused}>
             {isPaused ? "Resume" : "Pause"}
           </WriteButton>
         )}

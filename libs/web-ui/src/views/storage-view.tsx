@@ -36,9 +36,9 @@ import { choiceOrFirst, linkTo } from "../values/view-route";
  * of the web UI.
  */
 const PREFIXES_POLL_MS = 60_000;
-const LEASES_MAX = 10;
+const SHOWN_LEASES_MAX = 10;
 const LEASES_POLL_MS = 2000;
-/** The list of all leases is read less often if it is longer than this. */
+/** If there are more leases than this, the list of all leases is polled less often. */
 const FEW_LEASES_MAX = 1000;
 const MANY_LEASES_POLL_MS = 30_000;
 
@@ -89,14 +89,14 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
 
 function Space({ overview }: { readonly overview: Overview }): VNode {
   const { members, alarms } = overview;
-  const [largest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
-  if (largest === undefined)
+  const [largestMemberState] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
+  if (largestMemberState === undefined)
     return (
       <Card title="Space">
         <p class="failure">No member answers this gateway, so the size and the alarms are unknown.</p>
       </Card>
     );
-  const { usedBytes, quotaBytes } = largest;
+  const { usedBytes, quotaBytes } = largestMemberState;
   return (
     <Card title="Space">
       <p>
@@ -119,7 +119,7 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
 
 function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   const { head, rows } = quotaTable(gauges, ROWS_MAX);
-  const withBars = rows.map((cells, index) => [
+  const rowsWithProgressBars = rows.map((cells, index) => [
     ...cells.slice(0, -1),
     <>
       <progress aria-hidden value={gauges[index]!.used} max={gauges[index]!.limit} />{" "}
@@ -128,7 +128,7 @@ function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   ]);
   return (
     <Card title="Fullest quotas">
-      <Table head={head} rows={withBars} numeric={[2, 3, 4]} empty="No prefix or user has a quota." />
+      <Table head={head} rows={rowsWithProgressBars} numeric={[2, 3, 4]} empty="No prefix or user has a quota." />
       {gauges.length === 0 && (
         <p class="quiet">
           Set one with <Command text="quorate quota set" />.
@@ -153,11 +153,11 @@ function Backups({ details, time }: { readonly details: OverviewDetails; readonl
 }
 
 function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: SortOrder }): VNode {
-  const measure = (signal: AbortSignal): Promise<UsageRow[]> =>
+  const measurePrefixes = (signal: AbortSignal): Promise<UsageRow[]> =>
     usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (childPrefix) =>
       readUsage(childPrefix, "", signal),
     );
-  const live = useLive(polled(measure, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
+  const live = useLive(polled(measurePrefixes, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
   return (
     <Loaded live={live} to="measure the keys">
       {(rows) => (
@@ -196,11 +196,11 @@ interface OldestLeases {
   readonly listing: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 
-async function readOldestLeases(signal: AbortSignal, last: OldestLeases | undefined): Promise<OldestLeases> {
-  let listing = last?.listing;
+async function readOldestLeases(signal: AbortSignal, previousResult: OldestLeases | undefined): Promise<OldestLeases> {
+  let listing = previousResult?.listing;
   if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.listedAt >= MANY_LEASES_POLL_MS) {
     const ids = await readLeaseIds(signal);
-    listing = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), listedAt: Date.now() };
+    listing = { count: ids.length, oldest: ids.slice(0, SHOWN_LEASES_MAX), listedAt: Date.now() };
   }
   const leases = await Promise.all(listing.oldest.map((id) => readLease(id, true, signal)));
   return { listing, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
@@ -221,9 +221,9 @@ function Leases(): VNode {
               numberText(keys.length),
               keys[0] && <a href={linkTo({ view: "keys", key: keys[0] })}>{keyLabel(keys[0])}</a>,
             ])}
-            empty={listing.count > LEASES_MAX ? "" : "There are no leases."}
+            empty={listing.count > SHOWN_LEASES_MAX ? "" : "There are no leases."}
           />
-          {listing.count > LEASES_MAX && (
+          {listing.count > SHOWN_LEASES_MAX && (
             <p class="quiet">These are the oldest of {numberText(listing.count)} leases.</p>
           )}
         </>

@@ -62,9 +62,9 @@ function Changes({
     changeList({ key: prefix, from, onlyDeletes }, (event: KeyEvent) => event),
     [prefix, from, onlyDeletes],
   );
-  const keys = prefix === "" ? "any key" : `a key that begins with "${keyLabel(prefix)}"`;
-  const empty = onlyDeletes
-    ? `The history is searched from its beginning. So far it has no deletion of ${keys}.`
+  const watchedKeysText = prefix === "" ? "any key" : `a key that begins with "${keyLabel(prefix)}"`;
+  const emptyTableText = onlyDeletes
+    ? `The history is searched from its beginning. So far it has no deletion of ${watchedKeysText}.`
     : "Watching. Nothing so far.";
   return (
     <Loaded live={live} to="watch">
@@ -78,7 +78,7 @@ function Changes({
               revision,
               value ? <code>{previewOf(key, value)}</code> : <span class="badge error">deleted</span>,
             ])}
-            empty={empty}
+            empty={emptyTableText}
           />
           <ChangeListNotices {...list} />
         </>

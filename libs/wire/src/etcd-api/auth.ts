@@ -22,7 +22,7 @@ const encodedCallers = new WeakMap<Caller, Uint8Array>();
 export function encodeCaller(caller: Caller): Uint8Array {
   let bytes = encodedCallers.get(caller);
   if (bytes === undefined) {
-    // A copy, because the encoder may write into shared memory.
+    // The bytes are copied, because the protobuf encoder may write into a shared buffer.
     bytes = new Uint8Array(wire.Caller.encode(callerToWire(caller)).finish());
     encodedCallers.set(caller, bytes);
   }
@@ -131,11 +131,11 @@ function commandToWire(command: AuthCommand): WireCommand {
 }
 
 export function permissionToWire({ access, key, rangeEnd }: KeyPermission): authpb.Permission.$Properties {
-  return { permType: WIRE_ACCESS[access], key, ...(rangeEnd && { rangeEnd }) };
+  return { permType: PERMISSION_TYPE_BY_ACCESS[access], key, ...(rangeEnd && { rangeEnd }) };
 }
 
 /**
- * Converts a permission. An unknown kind of access is refused, because this release could not check it.
+ * Converts a permission from its protobuf form. An unknown permission type is rejected, because this release could not enforce it.
  *
  * @throws {DecodeError}
  */
@@ -144,30 +144,30 @@ export function permissionFromWire({
   key,
   rangeEnd,
 }: authpb.Permission.$Properties): KeyPermission {
-  const access = ACCESS.get(permType ?? READ);
+  const access = ACCESS_BY_PERMISSION_TYPE.get(permType ?? READ);
   if (access === undefined) throw new DecodeError("Permission", `its type ${permType} is not known`);
   return { access, ...keyRangeFromWire(key, rangeEnd) };
 }
 
-/** Converts a key range. As in etcd, an empty range end means one key. */
+/** Converts a key range from its protobuf form. As in etcd, an empty range end means a single key. */
 export function keyRangeFromWire(
   key: Uint8Array | null | undefined,
   rangeEnd: Uint8Array | null | undefined,
 ): Pick<KeyPermission, "key" | "rangeEnd"> {
-  // Copies, because the state keeps them.
+  // The bytes are copied, because the auth state keeps them after the message's buffer is gone.
   return {
     key: new Uint8Array(key ?? []),
     rangeEnd: rangeEnd?.length ? new Uint8Array(rangeEnd) : undefined,
   };
 }
 
-const WIRE_ACCESS: Readonly<Record<Access, authpb.Permission.Type>> = {
+const PERMISSION_TYPE_BY_ACCESS: Readonly<Record<Access, authpb.Permission.Type>> = {
   read: READ,
   write: WRITE,
   "read-write": READWRITE,
 };
-const ACCESS: ReadonlyMap<number, Access> = new Map(
-  Object.entries(WIRE_ACCESS).map(([access, wire]) => [wire, access as Access]),
+const ACCESS_BY_PERMISSION_TYPE: ReadonlyMap<number, Access> = new Map(
+  Object.entries(PERMISSION_TYPE_BY_ACCESS).map(([access, permissionType]) => [permissionType, access as Access]),
 );
 
 export interface LeaseAccess {

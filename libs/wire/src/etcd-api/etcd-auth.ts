@@ -8,28 +8,25 @@ interface EtcdRow {
   readonly value: Uint8Array;
 }
 
-/** The users and roles as etcd stores them: the rows of three buckets, ordered by key. */
+/** The auth state as etcd stores it in bbolt: the rows of the three buckets for auth settings, users and roles, each ordered by key. */
 export interface EtcdAuthRows {
   readonly auth: readonly EtcdRow[];
   readonly users: readonly EtcdRow[];
   readonly roles: readonly EtcdRow[];
 }
 
-const ENABLED = utf8("authEnabled");
-const REVISION = utf8("authRevision");
-/**
- * The auth revision of an etcd without users. It is also used for the oldest databases, which have no
- * revision.
- */
-const FIRST_REVISION = 1;
+const AUTH_ENABLED_KEY = utf8("authEnabled");
+const AUTH_REVISION_KEY = utf8("authRevision");
+/** The auth revision of an etcd cluster that has no users yet. This value is also assumed for very old etcd databases, which store no auth revision. */
+const FIRST_AUTH_REVISION = 1;
 
 export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {
   const revisionRow = new Uint8Array(8);
   writeUint64(revisionRow, 0, revision);
   return {
     auth: [
-      { key: ENABLED, value: Uint8Array.of(Number(isEnabled)) },
-      { key: REVISION, value: revisionRow },
+      { key: AUTH_ENABLED_KEY, value: Uint8Array.of(Number(isEnabled)) },
+      { key: AUTH_REVISION_KEY, value: revisionRow },
     ],
     users: sortedByKey([...users.values()].map(encodeUserRow)),
     roles: sortedByKey([...roles.values()].map(encodeRoleRow)),
@@ -37,18 +34,18 @@ export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState)
 }
 
 /**
- * Converts etcd's rows to the users and roles of a new cluster.
+ * Converts etcd's auth rows to the users and roles of a new cluster.
  *
- * @param tokenKey The key for the tokens of the new cluster. The tokens of etcd become invalid.
+ * @param tokenKey The key for the new cluster's auth tokens. Tokens that etcd has issued become invalid.
  * @throws {DecodeError}
  */
 export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState {
-  const auth = new Map(rows.auth.map(({ key, value }) => [decodeUtf8(key), value]));
-  const isEnabled = auth.get(decodeUtf8(ENABLED))?.[0] === 1;
-  const revisionRow = auth.get(decodeUtf8(REVISION));
+  const authValuesByKey = new Map(rows.auth.map(({ key, value }) => [decodeUtf8(key), value]));
+  const isEnabled = authValuesByKey.get(decodeUtf8(AUTH_ENABLED_KEY))?.[0] === 1;
+  const revisionRow = authValuesByKey.get(decodeUtf8(AUTH_REVISION_KEY));
   const revision = Math.max(
-    FIRST_REVISION,
-    revisionRow?.length === 8 ? readUint64(revisionRow, 0) : FIRST_REVISION,
+    FIRST_AUTH_REVISION,
+    revisionRow?.length === 8 ? readUint64(revisionRow, 0) : FIRST_AUTH_REVISION,
   );
   return createAuthState(
     { isEnabled, revision, tokenKey: isEnabled ? tokenKey : "" },
@@ -74,14 +71,14 @@ function encodeRoleRow({ name, permissions }: Role): EtcdRow {
   return { key, value: authpb.Role.encode({ name: key, keyPermission }).finish() };
 }
 
-function decodeUser(bytes: Uint8Array, since: number): User {
+function decodeUser(bytes: Uint8Array, sinceAuthRevision: number): User {
   const { name, password, roles, options } = decodeMessage("User", authpb.User, bytes);
   return {
     name: decodeUtf8(name),
     passwordHash: decodeUtf8(password),
     noPassword: options?.noPassword ?? false,
     roles: [...roles],
-    since,
+    since: sinceAuthRevision,
   };
 }
 

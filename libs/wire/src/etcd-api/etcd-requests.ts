@@ -28,28 +28,28 @@ import type { LeaseGrantRequest, LeaseRevokeRequest } from "@quorate/state-machi
 
 /** @throws {DecodeError} */
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
-  return rangeRequest(decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes));
+  return rangeRequestFromWire(decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes));
 }
 
 /** @throws {DecodeError} */
 export function decodePutRequest(bytes: Uint8Array): PutRequest {
-  return putRequest(decodeMessage("PutRequest", etcdserverpb.PutRequest, bytes));
+  return putRequestFromWire(decodeMessage("PutRequest", etcdserverpb.PutRequest, bytes));
 }
 
 /** @throws {DecodeError} */
 export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
-  return deleteRangeRequest(decodeMessage("DeleteRangeRequest", etcdserverpb.DeleteRangeRequest, bytes));
+  return deleteRangeRequestFromWire(decodeMessage("DeleteRangeRequest", etcdserverpb.DeleteRangeRequest, bytes));
 }
 
 /** @throws {DecodeError} Also for a comparison of an unknown kind. */
 export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
-  return txnRequest(decodeMessage("TxnRequest", etcdserverpb.TxnRequest, bytes));
+  return txnRequestFromWire(decodeMessage("TxnRequest", etcdserverpb.TxnRequest, bytes));
 }
 
 /** A compaction request of a client. */
 export interface CompactRequest {
   readonly revision: Revision;
-  /** If true, the response is sent only after the space is free. */
+  /** If true, the response is sent only after the compacted data has been physically deleted. */
   readonly physical: boolean;
 }
 
@@ -60,7 +60,9 @@ export function decodeCompactRequest(bytes: Uint8Array): CompactRequest {
 }
 
 /**
- * @returns The revision up to which to hash; 0 means the current one.
+ * Decodes a HashKVRequest.
+ *
+ * @returns The revision up to which to hash. 0 means the current revision.
  * @throws {DecodeError}
  */
 export function decodeHashKvRequest(bytes: Uint8Array): Revision {
@@ -101,7 +103,7 @@ export function decodeLeaseTimeToLiveRequest(bytes: Uint8Array): {
   return { id: leaseIdFromWire(message.ID), keys: message.keys ?? false };
 }
 
-function rangeRequest(message: etcdserverpb.RangeRequest.$Properties): RangeRequest {
+function rangeRequestFromWire(message: etcdserverpb.RangeRequest.$Properties): RangeRequest {
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
@@ -119,7 +121,7 @@ function rangeRequest(message: etcdserverpb.RangeRequest.$Properties): RangeRequ
   };
 }
 
-function putRequest(message: etcdserverpb.PutRequest.$Properties): PutRequest {
+function putRequestFromWire(message: etcdserverpb.PutRequest.$Properties): PutRequest {
   return {
     key: message.key ?? EMPTY_BYTES,
     value: message.value ?? EMPTY_BYTES,
@@ -130,7 +132,7 @@ function putRequest(message: etcdserverpb.PutRequest.$Properties): PutRequest {
   };
 }
 
-function deleteRangeRequest(message: etcdserverpb.DeleteRangeRequest.$Properties): DeleteRangeRequest {
+function deleteRangeRequestFromWire(message: etcdserverpb.DeleteRangeRequest.$Properties): DeleteRangeRequest {
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
@@ -138,39 +140,38 @@ function deleteRangeRequest(message: etcdserverpb.DeleteRangeRequest.$Properties
   };
 }
 
-function txnRequest(message: etcdserverpb.TxnRequest.$Properties): TxnRequest {
+function txnRequestFromWire(message: etcdserverpb.TxnRequest.$Properties): TxnRequest {
   return {
     compare: (message.compare ?? []).map(compareFromWire),
-    success: (message.success ?? []).map(requestOp),
-    failure: (message.failure ?? []).map(requestOp),
+    success: (message.success ?? []).map(requestOpFromWire),
+    failure: (message.failure ?? []).map(requestOpFromWire),
   };
 }
 
-function requestOp(message: etcdserverpb.RequestOp.$Properties): RequestOp {
-  if (message.requestRange) return { kind: "range", request: rangeRequest(message.requestRange) };
-  if (message.requestPut) return { kind: "put", request: putRequest(message.requestPut) };
+function requestOpFromWire(message: etcdserverpb.RequestOp.$Properties): RequestOp {
+  if (message.requestRange) return { kind: "range", request: rangeRequestFromWire(message.requestRange) };
+  if (message.requestPut) return { kind: "put", request: putRequestFromWire(message.requestPut) };
   if (message.requestDeleteRange) {
-    return { kind: "delete-range", request: deleteRangeRequest(message.requestDeleteRange) };
+    return { kind: "delete-range", request: deleteRangeRequestFromWire(message.requestDeleteRange) };
   }
-  if (message.requestTxn) return { kind: "txn", request: txnRequest(message.requestTxn) };
+  if (message.requestTxn) return { kind: "txn", request: txnRequestFromWire(message.requestTxn) };
   return { kind: "none" };
 }
 
 function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   const result = COMPARE_RESULTS[message.result ?? 0];
-  // etcd accepts any number here and then treats the condition as true. No client sends one, so it is
-  // refused.
+  // etcd accepts an unknown comparison operator, and treats the condition as true. No client sends an unknown operator, so it is rejected here.
   if (result === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
     result,
-    target: compareTarget(message),
+    target: compareTargetFromWire(message),
   };
 }
 
-/** If the value is of another kind than the target, the target is compared with 0 or with an empty value. */
-function compareTarget(message: etcdserverpb.Compare.$Properties): CompareTarget {
+/** Converts the target of a comparison. If the request's operand doesn't match the target (say, a value for the target VERSION), the operand is taken as 0 or empty. */
+function compareTargetFromWire(message: etcdserverpb.Compare.$Properties): CompareTarget {
   const { CompareTarget: Target } = etcdserverpb.Compare;
   switch (message.target ?? Target.VERSION) {
     case Target.VERSION:

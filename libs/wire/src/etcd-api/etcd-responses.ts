@@ -32,7 +32,7 @@ import {
   wireId,
 } from "@quorate/protocol";
 
-/** The cluster and the member that responds. This part of the response header is always the same. */
+/** The ids of the cluster and of the responding member. These fields are the same in every response header. */
 export interface ResponseOrigin {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -42,9 +42,9 @@ export interface ResponseOrigin {
 export interface LeaseTimeToLiveResponse {
   readonly revision: Revision;
   readonly id: LeaseId;
-  /** Whole seconds; -1 if the lease doesn't exist. */
+  /** The remaining TTL in whole seconds, or -1 if the lease doesn't exist. */
   readonly remainingSeconds: number;
-  /** 0 if the lease doesn't exist. */
+  /** The TTL with which the lease was granted, or 0 if the lease doesn't exist. */
   readonly grantedSeconds: number;
 }
 
@@ -57,14 +57,13 @@ export interface HashKvResponse {
   readonly upTo: Revision;
 }
 
-/** The maximum number of cached encoders for other members. A cluster has fewer members. */
+/** The maximum number of cached encoders that respond in the name of other members. No cluster has this many members. */
 const CACHED_ENCODERS_MAX = 64;
 
 /**
- * Encodes responses of the core as etcdserverpb messages for clients.
+ * Encodes the state machine's responses as etcdserverpb messages for clients.
  *
- * It writes the fields directly instead of building message objects first, because a node does this for every
- * key that it returns. Each method returns new bytes. `raftTerm` is the member's current term.
+ * The encoder writes protobuf fields directly instead of building message objects first, because a node does this for every key that it returns. Each method returns newly allocated bytes. `raftTerm` is the member's current term.
  */
 export class ResponseEncoder {
   /** The encoded `cluster_id` and `member_id`, which are equal in all headers. */
@@ -80,10 +79,7 @@ export class ResponseEncoder {
       .finish();
   }
 
-  /**
-   * Returns the encoder for responses in the name of another member, or this one if `memberId` is
-   * `undefined`.
-   */
+  /** Returns an encoder that puts `memberId` into the response headers. Returns this encoder if `memberId` is `undefined`. */
   forMember(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
     const cached = this.#encodersByMember.get(memberId);
@@ -95,30 +91,30 @@ export class ResponseEncoder {
   }
 
   range(response: RangeResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     writeRange(writer, response);
     return writer.finish(true);
   }
 
   put(response: PutResponse, raftTerm: number): Uint8Array {
     if (response.prevKv === undefined) return this.compact(response, raftTerm);
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     writePut(writer, response);
     return writer.finish(true);
   }
 
   deleteRange(response: DeleteRangeResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     writeDeleteRange(writer, response);
     return writer.finish(true);
   }
 
   txn(response: TxnResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     writeTxn(writer, response);
     return writer.finish(true);
   }
-  /** Encodes a CompactionResponse. It also serves for all other responses that have only a header. */
+  /** Encodes a CompactionResponse. The same bytes are valid for every other response that consists only of a header. */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
     const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
     const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
@@ -130,28 +126,28 @@ export class ResponseEncoder {
   }
 
   hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {
-    return etcdserverpb.HashResponse.encode(response, this.#begin(response.revision, raftTerm)).finish(true);
+    return etcdserverpb.HashResponse.encode(response, this.#beginWithHeader(response.revision, raftTerm)).finish(true);
   }
 
   hashKv(response: HashKvResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     return etcdserverpb.HashKVResponse.encode({ ...response, hashRevision: response.upTo }, writer).finish(
       true,
     );
   }
 
   leaseGrant(response: LeaseGrantResponse, raftTerm: number): Uint8Array {
-    return this.#leaseTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
+    return this.#encodeLeaseIdAndTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
   }
 
-  /** @param response.ttlSeconds 0 means that the lease is gone. */
+  /** Encodes a LeaseKeepAliveResponse. A `ttlSeconds` of 0 means that the lease no longer exists. */
   leaseKeepAlive(response: LeaseGrantResponse, raftTerm: number): Uint8Array {
-    return this.#leaseTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
+    return this.#encodeLeaseIdAndTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
   }
 
-  /** The response has no keys. Encoded `keys` fields may be appended to it. */
+  /** Encodes a LeaseTimeToLiveResponse without the lease's keys. The caller may append encoded `keys` fields to the result. */
   leaseTimeToLive(response: LeaseTimeToLiveResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     writeLeaseId(writer, 2, response.id);
     writeNumber(writer, 3, response.remainingSeconds);
     writeNumber(writer, 4, response.grantedSeconds);
@@ -159,7 +155,7 @@ export class ResponseEncoder {
   }
 
   leases(response: LeasesResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
+    const writer = this.#beginWithHeader(response.revision, raftTerm);
     for (const id of response.ids) {
       writer.uint32(tag(2, BYTES)).fork();
       writeLeaseId(writer, 1, id);
@@ -170,38 +166,38 @@ export class ResponseEncoder {
 
   alarms(response: AlarmsResponse, raftTerm: number): Uint8Array {
     const alarms = response.alarms.map(wireAlarm);
-    return etcdserverpb.AlarmResponse.encode({ alarms }, this.#begin(response.revision, raftTerm)).finish(
+    return etcdserverpb.AlarmResponse.encode({ alarms }, this.#beginWithHeader(response.revision, raftTerm)).finish(
       true,
     );
   }
 
   /** Encodes an AuthState message. */
   auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
-    const writer = this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
+    const writer = this.#beginWithHeader(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
     writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
     return writer.finish(true);
   }
 
-  /** Encodes a QuotaSetResponse. Without a quota it has only a header, like a QuotaRemoveResponse. */
+  /** Encodes a QuotaSetResponse. If `quota` is missing, the result consists only of a header, and so is also a valid QuotaRemoveResponse. */
   quota({ revision, quota }: QuotaResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(revision, raftTerm);
+    const writer = this.#beginWithHeader(revision, raftTerm);
     return quorate.api.v1.QuotaSetResponse.encode({ quota: quota ?? null }, writer).finish(true);
   }
 
   quotas({ revision, quotas, next }: QuotaPage, raftTerm: number): Uint8Array {
-    const writer = this.#begin(revision, raftTerm);
+    const writer = this.#beginWithHeader(revision, raftTerm);
     return quorate.api.v1.QuotaListResponse.encode({ quotas: [...quotas], next }, writer).finish(true);
   }
 
-  #leaseTtl(revision: Revision, id: LeaseId, ttlSeconds: number, raftTerm: number): Uint8Array {
-    const writer = this.#begin(revision, raftTerm);
+  #encodeLeaseIdAndTtl(revision: Revision, id: LeaseId, ttlSeconds: number, raftTerm: number): Uint8Array {
+    const writer = this.#beginWithHeader(revision, raftTerm);
     writeLeaseId(writer, 2, id);
     writeNumber(writer, 3, ttlSeconds);
     return writer.finish(true);
   }
 
   /** Starts a response with its header, which is always field 1. */
-  #begin(revision: Revision, raftTerm: number): Writer {
+  #beginWithHeader(revision: Revision, raftTerm: number): Writer {
     const writer = Writer.create().uint32(tag(1, BYTES)).fork().raw(this.#encodedOrigin);
     writeNumber(writer, 3, revision);
     writeNumber(writer, 4, raftTerm);
@@ -226,33 +222,30 @@ function writeDeleteRange(writer: Writer, response: DeleteRangeResponse): void {
 
 function writeTxn(writer: Writer, response: TxnResponse): void {
   writeBool(writer, 2, response.succeeded);
-  for (const inner of response.responses) {
+  for (const nestedResponse of response.responses) {
     writer.uint32(tag(3, BYTES)).fork();
-    writeResponseOp(writer, inner);
+    writeResponseOp(writer, nestedResponse);
     writer.ldelim();
   }
 }
 
-/**
- * The header of a response inside a transaction contains only the revision at that point. The header of a
- * nested transaction is empty.
- */
+/** Writes the response to one operation of a transaction. Its header contains only the revision at that point of the transaction. The header of a nested transaction is empty. */
 function writeResponseOp(writer: Writer, op: ResponseOp): void {
   switch (op.kind) {
     case "range":
-      beginNested(writer, 1, op.response.revision);
+      beginNestedResponse(writer, 1, op.response.revision);
       writeRange(writer, op.response);
       break;
     case "put":
-      beginNested(writer, 2, op.response.revision);
+      beginNestedResponse(writer, 2, op.response.revision);
       writePut(writer, op.response);
       break;
     case "delete-range":
-      beginNested(writer, 3, op.response.revision);
+      beginNestedResponse(writer, 3, op.response.revision);
       writeDeleteRange(writer, op.response);
       break;
     case "txn":
-      beginNested(writer, 4, 0);
+      beginNestedResponse(writer, 4, 0);
       writeTxn(writer, op.response);
       break;
     default:
@@ -261,7 +254,7 @@ function writeResponseOp(writer: Writer, op: ResponseOp): void {
   writer.ldelim();
 }
 
-function beginNested(writer: Writer, field: number, revision: number): void {
+function beginNestedResponse(writer: Writer, field: number, revision: number): void {
   writer.uint32(tag(field, BYTES)).fork();
   writer.uint32(tag(1, BYTES)).fork();
   writeNumber(writer, 3, revision);
@@ -289,7 +282,7 @@ const TWO_TO_32 = 0x1_0000_0000;
 function writeNumber(writer: Writer, field: number, value: number): void {
   if (value === 0) return; // proto3 omits zero
   writer.uint32(tag(field, VARINT));
-  // For values below 2^32 the encoding is the same, and `uint32` allocates no object.
+  // For values below 2^32, `uint32` gives the same varint as `int64`, without allocating an object.
   if (value > 0 && value < TWO_TO_32) writer.uint32(value);
   else writer.int64(value);
 }

@@ -1,14 +1,11 @@
 import { quotaSubjectText } from "@quorate/protocol";
 import { QUOTAS_MAX, type QuotaError, type QuotaExceededError } from "@quorate/state-machine";
 
-/**
- * Returns the message of a quota error for a client. It is never one of etcd's, because etcd's clients take
- * those for a full store or retry them.
- */
+/** Returns the error message that a client gets for a quota error. etcd's own error messages are avoided, because etcd's clients would conclude that the store is full, or would retry. */
 export function quotaErrorText(error: QuotaError): string {
   switch (error.code) {
     case "quota-exceeded":
-      return `quorate: quota exceeded: ${quotaSubjectText(error)} ${excessText(error)}`;
+      return `quorate: quota exceeded: ${quotaSubjectText(error)} ${describeExceededLimit(error)}`;
     case "quota-not-found":
       return `quorate: ${quotaSubjectText(error)} has no quota`;
     case "quota-invalid":
@@ -18,7 +15,7 @@ export function quotaErrorText(error: QuotaError): string {
   }
 }
 
-function excessText({ name, limit, use, added }: QuotaExceededError): string {
+function describeExceededLimit({ name, limit, use, added }: QuotaExceededError): string {
   switch (name) {
     case "bytes":
       return `has a limit of ${limit} bytes and uses ${use}; the request would add ${added}. Delete keys, or raise the quota`;

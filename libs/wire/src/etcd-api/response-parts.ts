@@ -11,68 +11,58 @@ import {
 } from "@quorate/mvcc";
 import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quorate/protocol";
 
-/**
- * The size of one part of a large response. With its envelope it stays below 512 KiB, so the transport
- * doesn't split it again.
- */
+/** The size of one part of a large response. Together with its enclosing message, a part stays below 512 KiB, so the transport doesn't fragment it further. */
 export const PART_BYTES = 448 * 1024;
-/** The size limit of a response, because no gRPC client accepts a larger message. Measuring stops there. */
+/** The maximum size of a response, because no gRPC client accepts a larger message. Measuring a response stops at this size. */
 const TOTAL_BYTES_MAX = 2 ** 31;
 
-/** The number of key-values to visit between two pauses: a fraction of a millisecond. */
+/** The number of key-values that are processed before the generator yields, so that other work can run. This many take a fraction of a millisecond. */
 const KEY_VALUES_PER_PAUSE = 4096;
 
-/**
- * Yields the encoded fields of a response without its header. The total size comes first, then the parts of
- * {@link PART_BYTES}; the last one may be smaller. `undefined` means that the caller may pause here. A
- * response above {@link TOTAL_BYTES_MAX} has a size, but no parts.
- */
+/** A generator of a large encoded response, without the response header. It first yields the total size, then parts of {@link PART_BYTES} each; the last part may be smaller. In between it yields `undefined` wherever the caller may pause. For a response above {@link TOTAL_BYTES_MAX}, it yields only the size. */
 export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 
 /** The field `count` of a RangeResponse, with the value 0. */
-const ZERO_COUNT = Uint8Array.of(0x20, 0);
+const ENCODED_ZERO_COUNT_FIELD = Uint8Array.of(0x20, 0);
 
-/** A field that a LeaseTimeToLiveResponse doesn't have. Clients skip it. */
-const UNKNOWN_FIELD = Uint8Array.of(0x78, 0);
+/** An encoded protobuf field (number 15, value 0) that is unknown in a LeaseTimeToLiveResponse, so clients skip it. It pads a response that would otherwise be empty. */
+const ENCODED_PADDING_FIELD = Uint8Array.of(0x78, 0);
 
-type KeyOp = Exclude<ResponseOp, { kind: "txn" }>;
+type NonTxnResponseOp = Exclude<ResponseOp, { kind: "txn" }>;
 
-/** The approximate size of an operation with its header, and of a key-value without its key and value. */
-const OP_BYTES = 16;
-const KEY_VALUE_BYTES = 24;
+/** The approximate encoded overheads: of one operation with its header, and of one key-value apart from its key and value. */
+const OP_OVERHEAD_BYTES = 16;
+const KEY_VALUE_OVERHEAD_BYTES = 24;
 
-/**
- * True if the encoded response is larger than about `bytes`, or has unread key-values. Stops counting as soon
- * as the result is known.
- */
+/** True if the encoded response would be larger than about `bytes`, or if its key-values have not been read from the store yet. Stops counting as soon as the result is known. */
 export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
   return subtractSize(op, bytes) < 0;
 }
 
 /** Returns `bytes` minus the size of the response, or a negative number if the response is larger. */
 function subtractSize(op: ResponseOp, bytes: number): number {
-  let remaining = bytes;
+  let remainingBytes = bytes;
   if (op.kind === "txn") {
-    for (const inner of op.response.responses)
-      if (remaining >= 0) remaining = subtractSize(inner, remaining - OP_BYTES);
-    return remaining;
+    for (const nestedOp of op.response.responses)
+      if (remainingBytes >= 0) remainingBytes = subtractSize(nestedOp, remainingBytes - OP_OVERHEAD_BYTES);
+    return remainingBytes;
   }
   if (op.response.unread !== undefined) return -1;
-  for (const { key, value } of kvsOf(op)) {
-    remaining -= key.length + value.length + KEY_VALUE_BYTES;
-    if (remaining < 0) break;
+  for (const { key, value } of getKeyValues(op)) {
+    remainingBytes -= key.length + value.length + KEY_VALUE_OVERHEAD_BYTES;
+    if (remainingBytes < 0) break;
   }
-  return remaining;
+  return remainingBytes;
 }
 
 /** Estimates the bytes of the key-values that a response keeps in memory until it is sent. */
 export function retainedResponseBytes(op: ResponseOp): number {
   if (op.kind === "txn")
-    return op.response.responses.reduce((sum, inner) => sum + retainedResponseBytes(inner), 0);
-  return kvsOf(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_BYTES, 0);
+    return op.response.responses.reduce((sum, nestedOp) => sum + retainedResponseBytes(nestedOp), 0);
+  return getKeyValues(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_OVERHEAD_BYTES, 0);
 }
 
-function kvsOf(op: KeyOp): readonly KeyValue[] {
+function getKeyValues(op: NonTxnResponseOp): readonly KeyValue[] {
   switch (op.kind) {
     case "range":
       return op.response.kvs;
@@ -88,10 +78,9 @@ function kvsOf(op: KeyOp): readonly KeyValue[] {
 export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
-  // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for
-  // it in parts.
+  // To the gateway, a total size of 0 means that the member has lost the response. But a range can really be empty, if its keys were deleted before the gateway requested it in parts. So an explicit `count` of 0 is sent.
   if (totalBytes === 0 && op.kind === "range")
-    return yield* generateParts(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
+    return yield* generateParts(ENCODED_ZERO_COUNT_FIELD.length, (writer) => [writer.raw(ENCODED_ZERO_COUNT_FIELD)]);
   yield* generateParts(totalBytes, (writer) => response.write(writer, op));
 }
 
@@ -101,17 +90,16 @@ type KeyChunks = Iterable<readonly Uint8Array[]>;
  * Encodes the `keys` of a LeaseTimeToLiveResponse in parts. Both arguments yield the same keys: the first is
  * read to measure them, the second to write them.
  */
-export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): ResponseParts {
+export function* leaseKeyParts(keysToMeasure: KeyChunks, keysToWrite: KeyChunks): ResponseParts {
   let totalBytes = 0;
-  for (const chunk of measured) {
+  for (const chunk of keysToMeasure) {
     totalBytes += repeatedSize(chunk);
     yield undefined;
   }
-  // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in
-  // parts.
+  // To the gateway, a total size of 0 means that the member has lost the response. But the lease's keys may have been deleted before the gateway requested them in parts. So a padding field is sent instead of nothing.
   if (totalBytes === 0)
-    return yield* generateParts(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
-  yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, written));
+    return yield* generateParts(ENCODED_PADDING_FIELD.length, (writer) => [writer.raw(ENCODED_PADDING_FIELD)]);
+  yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, keysToWrite));
 }
 
 function* writeLeaseKeys(writer: PartWriter, chunks: KeyChunks): Generator<void, void> {
@@ -124,30 +112,30 @@ function* writeLeaseKeys(writer: PartWriter, chunks: KeyChunks): Generator<void,
 /**
  * Yields the total size, and then the parts that `write` fills.
  *
- * @param write Yields whenever it has written a little.
+ * @param write Writes the response, and yields after each small step.
  */
 function* generateParts(totalBytes: number, write: (writer: PartWriter) => Iterable<void>): ResponseParts {
   yield totalBytes;
   if (totalBytes > TOTAL_BYTES_MAX) return;
   const writer = new PartWriter(Math.min(totalBytes, PART_BYTES));
-  let leftBytes = totalBytes;
+  let remainingBytes = totalBytes;
   for (const _ of write(writer)) {
     for (const part of writer.takeFull()) {
-      leftBytes -= part.length;
+      remainingBytes -= part.length;
       yield part;
     }
     yield undefined;
   }
-  const last = writer.takeLast();
-  invariant(last.length === leftBytes, "a response has the size that was measured", {
+  const lastPart = writer.takeLast();
+  invariant(lastPart.length === remainingBytes, "a response has the size that was measured", {
     totalBytes,
-    leftBytes,
+    leftBytes: remainingBytes,
   });
-  if (last.length > 0) yield last;
+  if (lastPart.length > 0) yield lastPart;
 }
 
 /** The field numbers of etcdserverpb.ResponseOp. */
-const OP_FIELDS: Readonly<Record<ResponseOp["kind"], number>> = {
+const RESPONSE_OP_FIELD_NUMBERS: Readonly<Record<ResponseOp["kind"], number>> = {
   range: 1,
   put: 2,
   "delete-range": 3,
@@ -156,85 +144,80 @@ const OP_FIELDS: Readonly<Record<ResponseOp["kind"], number>> = {
 
 type RangeTrailer = Pick<RangeResponse, "more" | "count">;
 
-/**
- * Measures a response, and then writes it. Two passes are needed, because each length is written before its
- * content.
- */
+/** Encodes a response in two passes: first measures it, then writes it. Two passes are needed, because protobuf puts the length of each nested message before the content. */
 class MeasuredResponse {
   /** The size of each response in a transaction, with its header. */
-  readonly #sizes = new Map<ResponseOp, number>();
+  readonly #nestedResponseSizes = new Map<ResponseOp, number>();
   /** The fields `more` and `count` of each range. */
-  readonly #trailers = new Map<ResponseOp, RangeTrailer>();
+  readonly #rangeTrailers = new Map<ResponseOp, RangeTrailer>();
 
   constructor(private readonly ranges: UnreadRangeReader) {}
 
   /** @returns The size of the response without its header. */
   *measure(op: ResponseOp): Generator<undefined, number> {
     if (op.kind !== "txn") return yield* this.#measureKeys(op);
-    let total = op.response.succeeded ? 2 : 0;
-    for (const inner of op.response.responses) {
-      const size = fieldSize(numberSize(headerRevision(inner))) + (yield* this.measure(inner));
-      this.#sizes.set(inner, size);
-      total += fieldSize(fieldSize(size));
-      if (total > TOTAL_BYTES_MAX) break;
+    let totalBytes = op.response.succeeded ? 2 : 0;
+    for (const nestedOp of op.response.responses) {
+      const size = fieldSize(numberSize(headerRevision(nestedOp))) + (yield* this.measure(nestedOp));
+      this.#nestedResponseSizes.set(nestedOp, size);
+      totalBytes += fieldSize(fieldSize(size));
+      if (totalBytes > TOTAL_BYTES_MAX) break;
     }
-    return total;
+    return totalBytes;
   }
 
-  *#measureKeys(op: KeyOp): Generator<undefined, number> {
+  *#measureKeys(op: NonTxnResponseOp): Generator<undefined, number> {
     const { unread } = op.response;
-    const chunks = unread === undefined ? splitIntoChunks(kvsOf(op), () => 0) : this.ranges.measure(unread);
+    const chunks = unread === undefined ? splitIntoChunks(getKeyValues(op), () => 0) : this.ranges.measure(unread);
     let size = 0;
-    let next = chunks.next();
-    for (; next.done !== true; next = chunks.next()) {
-      for (const version of next.value) size += fieldSize(keyValueSize(version));
+    let nextChunk = chunks.next();
+    for (; nextChunk.done !== true; nextChunk = chunks.next()) {
+      for (const version of nextChunk.value) size += fieldSize(keyValueSize(version));
       if (size > TOTAL_BYTES_MAX) return size;
       yield undefined;
     }
     if (op.kind !== "range") return size + (op.kind === "put" ? 0 : numberSize(op.response.deleted));
-    const trailer = next.value ?? op.response;
-    this.#trailers.set(op, trailer);
+    const trailer = nextChunk.value ?? op.response;
+    this.#rangeTrailers.set(op, trailer);
     return size + (trailer.more ? 2 : 0) + numberSize(trailer.count);
   }
 
   *write(writer: PartWriter, op: ResponseOp): Generator<void, void> {
     if (op.kind !== "txn") return yield* this.#writeKeys(writer, op);
     writer.number(2, op.response.succeeded ? 1 : 0);
-    for (const inner of op.response.responses) {
-      const size = this.#sizes.get(inner)!;
+    for (const nestedOp of op.response.responses) {
+      const size = this.#nestedResponseSizes.get(nestedOp)!;
       writer.begin(3, fieldSize(size));
-      writer.begin(OP_FIELDS[inner.kind], size);
-      writer.begin(1, numberSize(headerRevision(inner)));
-      writer.number(3, headerRevision(inner));
-      yield* this.write(writer, inner);
+      writer.begin(RESPONSE_OP_FIELD_NUMBERS[nestedOp.kind], size);
+      writer.begin(1, numberSize(headerRevision(nestedOp)));
+      writer.number(3, headerRevision(nestedOp));
+      yield* this.write(writer, nestedOp);
     }
     yield;
   }
 
-  *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void, void> {
+  *#writeKeys(writer: PartWriter, op: NonTxnResponseOp): Generator<void, void> {
     const { unread } = op.response;
     if (op.kind === "delete-range") writer.number(2, op.response.deleted);
     for (const chunk of unread === undefined
-      ? splitIntoChunks(kvsOf(op), keyValueSize)
+      ? splitIntoChunks(getKeyValues(op), keyValueSize)
       : this.ranges.read(unread)) {
       for (const kv of chunk) writeKeyValue(writer, op.kind === "delete-range" ? 3 : 2, kv);
       yield;
     }
-    const { more = false, count = 0 } = this.#trailers.get(op) ?? {};
+    const { more = false, count = 0 } = this.#rangeTrailers.get(op) ?? {};
     writer.number(3, more ? 1 : 0);
     writer.number(4, count);
     yield;
   }
 }
 
-/**
- * The revision in the header of a response inside a transaction. The header of a nested transaction has none.
- */
+/** Returns the revision for the header of a response inside a transaction. Returns 0 for a nested transaction, whose header is empty. */
 function headerRevision(op: ResponseOp): number {
   return op.kind === "txn" ? 0 : op.response.revision;
 }
 
-/** Divides a list so that each chunk fills at most about one part. */
+/** Splits a list into chunks, each of which fills at most about one response part (`PART_BYTES`). */
 function* splitIntoChunks<Item>(
   items: readonly Item[],
   sizeOf: (item: Item) => number,

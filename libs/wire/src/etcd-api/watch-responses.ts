@@ -15,14 +15,14 @@ import {
   type WatchOrigin,
 } from "@quorate/protocol";
 
-// etcd's Watch messages for a gateway. Watch ids use all 64 bits, because clients may choose them.
+// Codecs for etcd's Watch messages, used by a gateway. Watch ids are full 64-bit values, because clients may choose them.
 
 export type WatchRequest =
   | {
       readonly kind: "create";
       readonly range: KeyRange;
       readonly startRevision: Revision;
-      /** 0: the server chooses the id. */
+      /** The watch id that the client has chosen, or 0 to let the server assign an id. */
       readonly watchId: bigint;
       readonly prevKv: boolean;
       readonly progressNotify: boolean;
@@ -38,13 +38,13 @@ export type WatchRequest =
 export interface WatchResponse {
   readonly origin: WatchOrigin;
   readonly revision: number;
-  /** 0 is omitted, as in protobuf. */
+  /** The watch id. An id of 0 is not encoded, as is usual in protobuf. */
   readonly watchId: bigint;
   readonly created?: boolean;
   readonly canceled?: boolean;
   readonly compactRevision?: number;
   readonly cancelReason?: string;
-  /** Identifies a refusal that etcd doesn't have. */
+  /** Identifies the reason for a cancellation, if the reason is specific to Quorate and unknown to etcd. */
   readonly failure?: { readonly name: string; readonly details?: string } | undefined;
   readonly fragment?: boolean;
   /** Encoded mvccpb.Event messages. */
@@ -58,24 +58,23 @@ export interface WatchResponse {
  */
 export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   const message = decodeMessage("WatchRequest", etcdserverpb.WatchRequest, bytes);
-  if (message.createRequest) return createRequest(message.createRequest);
+  if (message.createRequest) return watchCreateRequestFromWire(message.createRequest);
   if (message.cancelRequest) {
     return { kind: "cancel", watchId: signedId(message.cancelRequest.watchId ?? 0) };
   }
   return { kind: message.progressRequest ? "progress" : "none" };
 }
 
-function createRequest(message: etcdserverpb.WatchCreateRequest.$Properties): WatchRequest {
+function watchCreateRequestFromWire(message: etcdserverpb.WatchCreateRequest.$Properties): WatchRequest {
   const { NOPUT, NODELETE } = etcdserverpb.WatchCreateRequest.FilterType;
   const filters = message.filters ?? [];
   const key = message.key ?? EMPTY_BYTES;
   const rangeEnd = message.rangeEnd ?? EMPTY_BYTES;
   return {
     kind: "create",
-    // An empty key means the smallest possible one. Unlike in a range request, an empty end means a single
-    // key.
+    // An empty key means the smallest possible key. An empty range end means a single key, which is not so in a range request.
     range: {
-      key: key.length === 0 ? FIRST_KEY : new Uint8Array(key),
+      key: key.length === 0 ? SMALLEST_KEY : new Uint8Array(key),
       rangeEnd: rangeEnd.length === 0 ? undefined : new Uint8Array(rangeEnd),
     },
     startRevision: saturatingNumber(message.startRevision ?? 0) as Revision,
@@ -88,25 +87,22 @@ function createRequest(message: etcdserverpb.WatchCreateRequest.$Properties): Wa
   };
 }
 
-const FIRST_KEY = new Uint8Array([0]);
+const SMALLEST_KEY = new Uint8Array([0]);
 
 const EVENTS_FIELD = 11;
 
 /** Encodes a WatchResponse, and copies each event only once. */
 export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   const head = writeHead(response).finish(true);
-  return response.events === undefined ? head : withEvents(head, response.events);
+  return response.events === undefined ? head : appendEvents(head, response.events);
 }
 
-/** Encodes what comes before the only event of a response, so that the event needn't be copied. */
+/** For a WatchResponse with a single event, encodes all bytes that precede the event. The caller sends the event after these bytes, so the event needn't be copied. */
 export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event: Uint8Array): Uint8Array {
   return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
 }
 
-/**
- * Writes all fields except the events. It writes them directly, without a message object, because a gateway
- * does this for every event.
- */
+/** Writes all fields of a WatchResponse except the events. The fields are written directly, without a message object, because a gateway does this for every event. */
 function writeHead(response: WatchResponse): Writer {
   const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();
@@ -130,9 +126,9 @@ function writeHead(response: WatchResponse): Writer {
   return writer;
 }
 
-/** Encodes events, to be appended to a response from {@link encodeWatchResponse} without events. */
+/** Encodes the `events` field of a WatchResponse. The result is appended to a response that {@link encodeWatchResponse} has encoded without events. */
 export function encodeWatchEvents(events: readonly Uint8Array[]): Uint8Array {
-  return withEvents(EMPTY_BYTES, events);
+  return appendEvents(EMPTY_BYTES, events);
 }
 
 /** The length of what {@link encodeWatchEvents} returns. */
@@ -140,17 +136,14 @@ export function watchEventsSize(events: readonly Uint8Array[]): number {
   return repeatedSize(events);
 }
 
-function withEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
+function appendEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
   const writer = new PartWriter(head.length + repeatedSize(events), Buffer.allocUnsafe);
   writer.raw(head);
   for (const event of events) writer.bytes(EVENTS_FIELD, event);
   return writer.takeOnlyPart();
 }
 
-/**
- * Encodes a watch id, to be put in front of a response from {@link encodeWatchResponse} without one. Protobuf
- * fields may come in any order. So a response for many watchers is encoded once, and only the id differs.
- */
+/** Encodes the `watch_id` field alone, to be prepended to a response that {@link encodeWatchResponse} has encoded without an id. This works because protobuf fields may come in any order. So a response for many watchers is encoded only once. */
 export function encodeWatchId(watchId: bigint): Uint8Array {
   return watchId === 0n
     ? EMPTY_BYTES

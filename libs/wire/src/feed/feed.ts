@@ -32,24 +32,21 @@ export interface EventWithPrevious {
   readonly prevKv: KeyValue | undefined;
 }
 
-/** The range of revisions that a batch of the feed covers. */
+/** The range of revisions that one batch of the event feed covers. The feed carries applied changes from a raft node to the watch fan-outs. */
 export interface FeedSpan extends AuthStamp {
   readonly prevRevision: Revision;
   readonly revision: Revision;
-  /** -1 before the first compaction. */
+  /** The revision of the last compaction, or -1 if there has been none. */
   readonly compactRevision: Revision;
   readonly term: Term;
 }
 
 export interface FeedBatchHead extends FeedSpan {
-  /**
-   * True if the events are left out, because nobody watches or because they are too large for one message.
-   * The fan-out then reads them as history.
-   */
+  /** True if the batch omits its events, because nobody is watching or because the events are too large for one message. A fan-out that needs them reads them from the store's history. */
   readonly bare: boolean;
   /** Set if the events are too large to be sent. Each changed key then starts with one of these prefixes. */
   readonly changedPrefixes?: readonly Uint8Array[];
-  /** The events lack their previous key-values, because no fan-out has asked for them. */
+  /** True if the events lack their previous key-values, because no fan-out has requested these. */
   readonly withoutPrevious?: boolean;
   /** The trace contexts, if some writes of the batch are sampled for tracing. */
   readonly traces?: RevisionTraces | undefined;
@@ -60,7 +57,7 @@ export interface FeedBatchMessage extends FeedBatchHead {
   readonly events: readonly WatchEvent[];
 }
 
-/** The current position of a node's feed. */
+/** The current position of a raft node's event feed, which carries applied changes to the watch fan-outs. */
 export interface FeedPosition extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
@@ -70,16 +67,13 @@ export interface FeedPosition extends AuthStamp {
   readonly compactRevision: Revision;
   /** True if authentication is enabled, so that users must log in. */
   readonly isAuthEnabled: boolean;
-  /**
-   * True if the feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all
-   * fan-outs.
-   */
+  /** True if the raft node publishes the event feed to the private subject that the fan-out has named. False if the feed goes to the subject that all fan-outs share. */
   readonly atOwnSubject: boolean;
-  /** See `leaderLostAfterMs`. */
+  /** How long the cluster may be without a leader before clients are told. See the function `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
 }
 
-/** A fan-out's request for the feed of a raft-node. */
+/** A watch fan-out's request for a raft node's event feed. */
 export interface FeedRequest {
   /** True if the fan-out has watchers. Otherwise batches without events are enough. */
   readonly events: boolean;
@@ -89,7 +83,7 @@ export interface FeedRequest {
   readonly ownSubject: string;
   /** The fan-out's status report, for overviews of the cluster. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
-  /** A status report of the kind "presence", instead of `note`. The message then requests no feed. */
+  /** A status report of the kind "presence", sent instead of `note`. A request with this field doesn't subscribe to the event feed. */
   readonly presence?: FeedRequest["note"];
 }
 
@@ -102,7 +96,7 @@ export interface HistoryRequest {
   readonly withUsers?: true;
   /** Set if the response should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
-  /** Set if the watchers may read what the node has kept beyond a compaction. */
+  /** Set if the watchers fell behind only because of a gap in the event feed. Such watchers may read history that the raft node has retained despite a compaction. */
   readonly wasSynced?: true;
   /** Only the events of these keys are needed. The ranges don't overlap. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -116,13 +110,10 @@ export type HistoryResponse =
       readonly compactRevision: Revision;
       /** The position of the first event within its revision. */
       readonly fromSub: number;
-      /**
-       * All events before this position are included. If it lies within a revision, all events belong to that
-       * revision.
-       */
+      /** The position at which the response ends: all events before it are included. If this position is in the middle of a revision, all events in the response belong to that revision. */
       readonly next: EventPosition;
       readonly events: readonly WatchEvent[];
-      /** The events of other keys and the rows that the node has read to find them. */
+      /** The wasted work of the read: the number of other keys' events, and of rows, that the raft node has read but not returned. */
       readonly skipped: number;
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
@@ -131,18 +122,15 @@ export type HistoryResponse =
       readonly isUnconfirmed?: true;
     };
 
-/**
- * Encodes a batch of the feed. It copies each value once, into memory that can be transferred to another
- * thread.
- */
+/** Encodes a batch of the event feed. Each value is copied once, into memory that can be transferred to another thread. */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
   const withoutPrevious = Number(head.withoutPrevious === true);
-  const numbers = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
+  const numericFieldValues = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
   const traces = encodeRevisionTraces(head.traces);
   let size = feedEventsSize(events) + repeatedSize(changedPrefixes) + repeatedSize(traces);
-  for (const number of numbers) size += numberSize(number);
+  for (const number of numericFieldValues) size += numberSize(number);
   const writer = new PartWriter(size);
   writer.number(1, prevRevision);
   writer.number(2, revision);
@@ -163,7 +151,7 @@ export function encodeBareBatch(span: FeedSpan, traces?: RevisionTraces): Uint8A
 }
 
 /**
- * The events are views into `bytes`.
+ * Decodes a batch of the event feed. The returned events are views into `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -260,7 +248,7 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
   const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
-  // A fan-out that doesn't set `parts` would take a part of a revision for all of it.
+  // A fan-out that doesn't set `parts` can't handle split revisions. It would mistake a part of a revision for the whole revision.
   if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
   const ranges = message.ranges.map(({ key, rangeEnd }) => ({
     key: key ?? EMPTY_BYTES,
@@ -297,15 +285,15 @@ export interface HistoryHead extends AuthStamp {
 
 export function encodeHistoryEvents(head: HistoryHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { next, users = null } = head;
-  const start = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
-  const writer = new PartWriter(start.length + feedEventsSize(events));
-  writer.raw(start);
+  const encodedHead = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
+  const writer = new PartWriter(encodedHead.length + feedEventsSize(events));
+  writer.raw(encodedHead);
   for (const event of events) writeFeedEvent(writer, event);
   return writer.takeOnlyPart();
 }
 
 /**
- * The events are views into `bytes`.
+ * Decodes a raft node's response to a history request. The returned events are views into `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -330,12 +318,12 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
   };
 }
 
-/** The field of the events in FeedBatch and in HistoryResponse. */
+/** The protobuf field number of the events, which is the same in FeedBatch and HistoryResponse. */
 const EVENTS_FIELD = 5;
 
 function writeFeedEvent(writer: PartWriter, { event, prevKv }: EventWithPrevious): void {
-  const headBytes = headSize(event);
-  const eventBytes = headBytes + previousSize(prevKv);
+  const headBytes = eventSizeWithoutPrevKv(event);
+  const eventBytes = headBytes + prevKvFieldSize(prevKv);
   writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
   writer.begin(1, eventBytes);
   writer.number(1, wireEventType(event));
@@ -347,18 +335,18 @@ function writeFeedEvent(writer: PartWriter, { event, prevKv }: EventWithPrevious
 function feedEventsSize(events: readonly EventWithPrevious[]): number {
   let size = 0;
   for (const { event, prevKv } of events) {
-    const headBytes = headSize(event);
-    size += fieldSize(fieldSize(headBytes + previousSize(prevKv)) + numberSize(headBytes));
+    const headBytes = eventSizeWithoutPrevKv(event);
+    size += fieldSize(fieldSize(headBytes + prevKvFieldSize(prevKv)) + numberSize(headBytes));
   }
   return size;
 }
 
 /** The size of an mvccpb.Event without its previous key-value. */
-function headSize(event: Event): number {
+function eventSizeWithoutPrevKv(event: Event): number {
   return numberSize(wireEventType(event)) + fieldSize(keyValueSize(event.kv));
 }
 
-function previousSize(prevKv: KeyValue | undefined): number {
+function prevKvFieldSize(prevKv: KeyValue | undefined): number {
   return prevKv === undefined ? 0 : fieldSize(keyValueSize(prevKv));
 }
 

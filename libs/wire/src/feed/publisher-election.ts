@@ -4,22 +4,17 @@ import type { SourceId } from "@quorate/watch";
 
 const wire = quorate.internal.v1;
 
-/**
- * The request of a candidate to the leader. A candidate is a fan-out that publishes the event subjects, or is
- * ready to.
- */
+/** A fan-out's request to the Raft leader, which elects the one fan-out that publishes change events on NATS subjects. The sender is the current publisher, or is ready to become it. */
 export interface PublisherElectionRequest {
   readonly source: SourceId;
-  /** The newest published revision that the candidate knows, or 0 if it knows none. */
+  /** The newest revision that the sending fan-out knows to be published, or 0 if it knows none. */
   readonly published: Revision;
-  /** True if the candidate is the publisher now, because an earlier leader chose it. */
+  /** True if the sending fan-out is the publisher now, because an earlier leader elected it. */
   readonly holds: boolean;
 }
 
 export interface PublisherElectionResponse {
-  /**
-   * The fan-out that must publish. `undefined` if the responding node isn't the leader, and so doesn't know.
-   */
+  /** The fan-out that is elected to publish the change events. `undefined` if the responding node isn't the leader, and so doesn't know. */
   readonly holder: SourceId | undefined;
   /** The newest published revision that any publisher has reported; 0 if there is none. */
   readonly published: Revision;
@@ -57,6 +52,6 @@ export function encodePublisherElectionResponse({
 /** @throws {DecodeError} */
 export function decodePublisherElectionResponse(bytes: Uint8Array): PublisherElectionResponse {
   const { holder, published } = decodeMessage("PublisherElectionAnswer", wire.PublisherElectionAnswer, bytes);
-  const id = unsignedId(holder) as SourceId;
-  return { holder: id === 0n ? undefined : id, published: toSafeCounter(published, "published") as Revision };
+  const holderId = unsignedId(holder) as SourceId;
+  return { holder: holderId === 0n ? undefined : holderId, published: toSafeCounter(published, "published") as Revision };
 }

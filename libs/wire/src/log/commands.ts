@@ -36,11 +36,11 @@ interface CommandCodec<Kind> {
   >;
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
-  /** The cluster version that the command needs, if that is above 12. */
+  /** The minimum cluster version that the command needs. Set only if that version is above 12. */
   readonly since?: number;
 }
 
-const COMMANDS: { readonly [Kind in RawCommand["kind"]]: CommandCodec<Kind> } = {
+const COMMAND_CODECS: { readonly [Kind in RawCommand["kind"]]: CommandCodec<Kind> } = {
   put: { name: "put", field: 1, decode: decodePutRequest },
   "delete-range": { name: "deleteRange", field: 2, decode: decodeDeleteRangeRequest },
   txn: { name: "txn", field: 3, decode: decodeTxnRequest },
@@ -54,7 +54,7 @@ const COMMANDS: { readonly [Kind in RawCommand["kind"]]: CommandCodec<Kind> } = 
   auth: { name: "auth", field: 11, decode: decodeAuthCommand },
   quota: { name: "quota", field: 12, decode: decodeQuotaCommand },
 };
-const KINDS = Object.keys(COMMANDS) as RawCommand["kind"][];
+const COMMAND_KINDS = Object.keys(COMMAND_CODECS) as RawCommand["kind"][];
 
 /** An undecoded read of a client. */
 export interface RawRead {
@@ -63,44 +63,40 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
-/**
- * The arena for the payloads of entries. Nothing else is allocated here, so that the entries in Raft's cache
- * keep no other data in memory.
- */
-const entryMemory = new ByteArena();
+/** The memory arena for the payloads of log entries. Nothing else is allocated from this arena, so an entry in Raft's cache doesn't keep unrelated data alive. */
+const entryArena = new ByteArena();
 
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * It computes the size first and then writes each request once. A generic writer would copy it four times,
- * because of the two levels of nesting.
+ * The size is computed first, and each request is then written once. A generic protobuf writer would copy each request four times, because of the two levels of nesting.
  *
- * @param within Encodes the payload as this field of a message, after the encoded other fields.
+ * @param enclosingMessage If set, the result is a whole message: the already encoded fields `others`, followed by the payload as field number `field`.
  */
 export function encodeCommandBatch(
   commands: readonly RawCommand[],
-  within?: { readonly others: Uint8Array; readonly field: number },
+  enclosingMessage?: { readonly others: Uint8Array; readonly field: number },
 ): Uint8Array {
   let size = 0;
-  const callers: Uint8Array[] = [];
+  const encodedCallers: Uint8Array[] = [];
   for (const { bytes, caller } of commands) {
-    const encoded = caller === undefined ? EMPTY_BYTES : encodeCaller(caller);
-    callers.push(encoded);
-    size += delimitedSize(commandSize(bytes, encoded));
+    const encodedCaller = caller === undefined ? EMPTY_BYTES : encodeCaller(caller);
+    encodedCallers.push(encodedCaller);
+    size += delimitedSize(commandSize(bytes, encodedCaller));
   }
-  const payload = entryMemory.allocate(
-    within === undefined ? size : within.others.length + delimitedSize(size),
+  const payload = entryArena.allocate(
+    enclosingMessage === undefined ? size : enclosingMessage.others.length + delimitedSize(size),
   );
   let offset = 0;
-  if (within !== undefined) {
-    payload.set(within.others);
-    offset = writeHead(payload, within.others.length, within.field, size);
+  if (enclosingMessage !== undefined) {
+    payload.set(enclosingMessage.others);
+    offset = writeTagAndLength(payload, enclosingMessage.others.length, enclosingMessage.field, size);
   }
   for (let position = 0; position < commands.length; position += 1) {
     const { kind, bytes } = commands[position]!;
-    const caller = callers[position]!;
-    offset = writeHead(payload, offset, COMMANDS_FIELD, commandSize(bytes, caller));
-    offset = writeField(payload, offset, COMMANDS[kind].field, bytes);
+    const caller = encodedCallers[position]!;
+    offset = writeTagAndLength(payload, offset, COMMANDS_FIELD, commandSize(bytes, caller));
+    offset = writeField(payload, offset, COMMAND_CODECS[kind].field, bytes);
     if (caller !== EMPTY_BYTES) offset = writeField(payload, offset, CALLER_FIELD, caller);
   }
   return payload;
@@ -109,8 +105,7 @@ export function encodeCommandBatch(
 /**
  * Decodes the payload of a command entry. Byte fields are views into `payload`.
  *
- * Each command is decoded alone, with the same function that a gateway uses to validate it. So every node can
- * apply what a gateway accepts, however deep it is nested.
+ * Each command is decoded separately, by the same function with which a gateway validates it. So every node can decode any command that a gateway has accepted, however deeply the command is nested.
  *
  * @throws {DecodeError} A command is malformed or of an unknown kind.
  */
@@ -125,14 +120,14 @@ export function decodeCommandBatch(payload: Uint8Array): Command[] {
  */
 export function decodeRawCommandBatch(payload: Uint8Array): RawCommand[] {
   return decodeMessage("CommandBatch", RawCommandBatch, payload).commands.map((message) => {
-    const raw = rawCommand(message);
+    const raw = rawCommandFromWire(message);
     return message.caller ? { ...raw, caller: callerFromWire(message.caller) } : raw;
   });
 }
 
-function rawCommand(message: quorate.internal.v1.RawCommand.$Properties): RawCommand {
-  for (const kind of KINDS) {
-    const bytes = message[COMMANDS[kind].name];
+function rawCommandFromWire(message: quorate.internal.v1.RawCommand.$Properties): RawCommand {
+  for (const kind of COMMAND_KINDS) {
+    const bytes = message[COMMAND_CODECS[kind].name];
     if (bytes) return { kind, bytes };
   }
   throw new DecodeError("Command", "its kind is not known", { unknownKind: true });
@@ -140,7 +135,7 @@ function rawCommand(message: quorate.internal.v1.RawCommand.$Properties): RawCom
 
 /** @throws {DecodeError} */
 export function decodeCommand(raw: RawCommand): Command {
-  const command = { kind: raw.kind, request: COMMANDS[raw.kind].decode(raw.bytes) } as Command;
+  const command = { kind: raw.kind, request: COMMAND_CODECS[raw.kind].decode(raw.bytes) } as Command;
   return raw.caller === undefined ? command : { ...command, caller: raw.caller };
 }
 
@@ -176,26 +171,25 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
 }
 
 /**
- * True if all members can apply every command of the batch. Checked before a batch enters the log, because a
- * member stops at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
+ * True if all members can apply every command of the batch. This is checked before a batch enters the log, because a member stops applying at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
- * @param since For each kind that needs a cluster version above 12, that version.
+ * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12.
  */
 export function isApplicable(
   payload: Uint8Array,
   clusterVersion: number,
-  since: Partial<Record<RawCommand["kind"], number>> = MIN_VERSION_BY_KIND,
+  minVersionByKind: Partial<Record<RawCommand["kind"], number>> = MIN_VERSION_BY_KIND,
 ): boolean {
   for (let offset = 0; offset < payload.length;) {
-    const command = readHead(payload, offset, payload.length);
+    const command = readTagAndLength(payload, offset, payload.length);
     if (command?.field !== COMMANDS_FIELD) return false;
-    const request = readHead(payload, command.start, command.end);
+    const request = readTagAndLength(payload, command.start, command.end);
     if (request === undefined) return false;
     const kind = KINDS_BY_FIELD.get(request.field);
-    if (kind === undefined || (since[kind] ?? 0) > clusterVersion) return false;
+    if (kind === undefined || (minVersionByKind[kind] ?? 0) > clusterVersion) return false;
     if (request.end < command.end) {
-      const caller = readHead(payload, request.end, command.end);
+      const caller = readTagAndLength(payload, request.end, command.end);
       if (caller?.field !== CALLER_FIELD || caller.end !== command.end) return false;
     }
     offset = command.end;
@@ -203,7 +197,7 @@ export function isApplicable(
   return true;
 }
 
-const MIN_VERSION_BY_KIND = Object.fromEntries(KINDS.map((kind) => [kind, COMMANDS[kind].since ?? 0]));
+const MIN_VERSION_BY_KIND = Object.fromEntries(COMMAND_KINDS.map((kind) => [kind, COMMAND_CODECS[kind].since ?? 0]));
 
 /** The field number of RawCommandBatch.commands. */
 const COMMANDS_FIELD = 1;
@@ -211,7 +205,7 @@ const COMMANDS_FIELD = 1;
 /** The field number of RawCommand.caller. */
 const CALLER_FIELD = 15;
 
-const KINDS_BY_FIELD = new Map(KINDS.map((kind) => [COMMANDS[kind].field, kind]));
+const KINDS_BY_FIELD = new Map(COMMAND_KINDS.map((kind) => [COMMAND_CODECS[kind].field, kind]));
 
 const LENGTH_DELIMITED = 2;
 
@@ -226,15 +220,15 @@ function commandSize(request: Uint8Array, caller: Uint8Array): number {
   return delimitedSize(request.length) + (caller === EMPTY_BYTES ? 0 : delimitedSize(caller.length));
 }
 
-/** Returns the position after the field. */
+/** Writes a length-delimited protobuf field, and returns the offset after it. */
 function writeField(target: Uint8Array, start: number, field: number, content: Uint8Array): number {
-  const offset = writeHead(target, start, field, content.length);
+  const offset = writeTagAndLength(target, start, field, content.length);
   target.set(content, offset);
   return offset + content.length;
 }
 
-/** Writes tag and length. Returns the position of the content. */
-function writeHead(target: Uint8Array, start: number, field: number, contentLength: number): number {
+/** Writes the tag and the length of a length-delimited protobuf field. Returns the offset at which the content starts. */
+function writeTagAndLength(target: Uint8Array, start: number, field: number, contentLength: number): number {
   let offset = start;
   target[offset++] = (field << 3) | LENGTH_DELIMITED;
   let remaining = contentLength;
@@ -243,11 +237,8 @@ function writeHead(target: Uint8Array, start: number, field: number, contentLeng
   return offset;
 }
 
-/**
- * Reads the tag and length at `start` of a length-delimited field with a number below 16. Returns `undefined`
- * if there is no complete one before `limit`.
- */
-function readHead(
+/** Reads the tag and the length of a length-delimited protobuf field at `start`. The field number must be below 16. Returns `undefined` if the field doesn't end before `limit`, or has another wire type. */
+function readTagAndLength(
   source: Uint8Array,
   start: number,
   limit: number,
@@ -255,10 +246,10 @@ function readHead(
   const tag = source[start] ?? 0;
   let length = 0;
   let offset = start + 1;
-  for (let shift = 1; ; shift *= 128) {
-    if (offset >= limit || shift > 2 ** 28) return undefined;
+  for (let multiplier = 1; ; multiplier *= 128) {
+    if (offset >= limit || multiplier > 2 ** 28) return undefined;
     const byte = source[offset++]!;
-    length += (byte & 127) * shift;
+    length += (byte & 127) * multiplier;
     if (byte < 128) break;
   }
   const end = offset + length;

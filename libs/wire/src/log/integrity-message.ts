@@ -11,9 +11,9 @@ export interface EffectDigest {
 }
 
 export interface Corruption {
-  /** The incarnation of the corrupt member in which the corruption was found. A later one may be intact. */
+  /** The incarnation (start count) of the member in which the corruption was found. A later incarnation may be intact. */
   readonly incarnation: number;
-  /** An explanation for people. */
+  /** A human-readable description of the corruption. */
   readonly why: string;
 }
 
@@ -23,7 +23,7 @@ export interface Corruption {
  */
 export interface IntegrityMessage {
   readonly effects?: EffectDigest;
-  /** Asks for the digest at this index. */
+  /** Asks the receiver for the hash of its applied state at this log index. */
   readonly effectsWanted?: number;
   /** The leader has found corruption in the receiver's data. The receiver must stop serving requests. */
   readonly receiverCorrupt?: Corruption;
@@ -49,7 +49,7 @@ export function encodeIntegrityMessage(message: IntegrityMessage): WireIntegrity
   };
 }
 
-/** Reads the integrity message from a Raft envelope. Returns `undefined` if it has none. */
+/** Reads the integrity message from the envelope in which Raft messages travel. Returns `undefined` if the envelope contains no such message. */
 export function decodeIntegrityMessage(wire: WireIntegrityFields): IntegrityMessage | undefined {
   const { effects, receiverDamaged: receiverCorrupt, senderDamaged: senderCorrupt, applyReport } = wire;
   const effectsWanted = toSafeCounter(wire.effectsWanted, "index");

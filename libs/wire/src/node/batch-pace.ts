@@ -1,22 +1,16 @@
 type Headers = Readonly<Record<string, string>>;
 
-/**
- * The header of a proposal while more requests wait in its gateway. It names the client whose requests they
- * are.
- */
+/** A gateway sets this header on a proposal if more requests are still queued in the gateway. The value names the client whose requests are queued. */
 const BACKLOG_HEADER = "Quorate-Backlog";
-/**
- * The header of the leader's response while it wants smaller batches. It has the highest cost that a batch
- * may have.
- */
+/** The leader sets this header on its responses while it wants gateways to send smaller batches. The value is the maximum cost of a batch. */
 const BATCH_COST_HEADER = "Quorate-Batch-Cost";
-const CLIENT_CHARACTERS_MAX = 128;
+const CLIENT_NAME_CHARACTERS_MAX = 128;
 
 export function backlogHeaders(client: string): Headers {
-  const escaped = client
-    .slice(0, CLIENT_CHARACTERS_MAX)
+  const escapedClientName = client
+    .slice(0, CLIENT_NAME_CHARACTERS_MAX)
     .replace(/[^!-~]/g, (character) => `%${character.charCodeAt(0)}`);
-  return { [BACKLOG_HEADER]: escaped };
+  return { [BACKLOG_HEADER]: escapedClientName };
 }
 
 export function readBacklogClient(headers: Headers | undefined): string | undefined {

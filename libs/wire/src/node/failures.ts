@@ -7,21 +7,21 @@ const { Code } = quorate.internal.v1.Failure;
 
 /** The error of a command or read, with the details that a gateway needs. */
 export interface Failure {
-  /** "internal": the node had an unexpected problem. `detail` explains it to people. */
+  /** The error code. "internal" means an unexpected problem on the node, which `detail` describes. */
   readonly code:
     Exclude<StateError["code"], "voided"> | RangeTooLargeError["code"] | LeaderRefusal | "internal";
   readonly detail: string;
-  /** Set only with the code "internal", if no member could apply the request, so that it changed nothing. */
+  /** Set if no member could apply the request, so that it changed nothing. Only occurs with the code "internal". */
   readonly isVoided?: true;
-  /** The details for the code "quota-exceeded". A member of 0.4.0 doesn't send them. */
+  /** The details for the code "quota-exceeded". Members of release 0.4.0 don't send them. */
   readonly quota?: QuotaRefusal;
 }
 
 /** Reasons of a leader to refuse a membership change or a leadership transfer. */
 export type LeaderRefusal =
-  /** After the change, too few voters would be members that have ever answered. */
+  /** After the change, too few of the voters would be members that have ever been started and responded. */
   | "not-enough-started"
-  /** After the change, too few voters would be members that answer now. */
+  /** After the change, too few of the voters would be members that are responding now. */
   | "unhealthy-cluster"
   /** The learner's log is too far behind, or the learner doesn't answer. */
   | "learner-not-ready"
@@ -52,10 +52,7 @@ function voidedText(index: number): string {
   return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
 }
 
-/**
- * Whether the request may have taken effect. A member may fail to encode the response of a write that it has
- * applied.
- */
+/** True if the request may have taken effect despite the failure. For example, a member may apply a write and then fail to encode the response. */
 export function mayHaveTakenEffect({ code, isVoided }: Failure): boolean {
   return code === "internal" && isVoided !== true;
 }
@@ -67,16 +64,16 @@ export function failureToWire({
   quota,
 }: Failure): quorate.internal.v1.Failure.$Properties {
   return {
-    code: WIRE_CODES[code],
+    code: WIRE_CODE_BY_FAILURE_CODE[code],
     detail,
     isVoided: isVoided ?? null,
     quota: quota ? quotaDetails(quota) : null,
   };
 }
 
-/** Codes that this gateway doesn't know become "internal". */
+/** Converts a failure from its protobuf form. An unknown error code becomes "internal". */
 export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): Failure {
-  const code = CODES.get(wire.code ?? Code.UNSPECIFIED);
+  const code = FAILURE_CODE_BY_WIRE_CODE.get(wire.code ?? Code.UNSPECIFIED);
   if (code === undefined)
     return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
   const detail = wire.detail ?? "";
@@ -84,7 +81,7 @@ export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): 
   return { code, detail, ...(wire.isVoided === true && { isVoided: true }), ...(quota && { quota }) };
 }
 
-const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {
+const WIRE_CODE_BY_FAILURE_CODE: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {
   compacted: Code.COMPACTED,
   "future-revision": Code.FUTURE_REVISION,
   "key-not-found": Code.KEY_NOT_FOUND,
@@ -130,6 +127,6 @@ const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.C
   internal: Code.INTERNAL,
 };
 
-const CODES: ReadonlyMap<number, Failure["code"]> = new Map(
-  Object.entries(WIRE_CODES).map(([code, wire]) => [wire, code as Failure["code"]]),
+const FAILURE_CODE_BY_WIRE_CODE: ReadonlyMap<number, Failure["code"]> = new Map(
+  Object.entries(WIRE_CODE_BY_FAILURE_CODE).map(([code, wire]) => [wire, code as Failure["code"]]),
 );

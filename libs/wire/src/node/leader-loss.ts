@@ -1,22 +1,12 @@
-/**
- * The election timeouts after which the leader counts as lost, as in etcd. Even an election with a split vote
- * is over by then.
- */
-const ELECTION_TIMEOUTS = 3;
-/**
- * The extra time for a cluster with a witness. Half of the voters may wait for three election timeouts before
- * they claim the witness. Then they need the witness's store, and an election.
- */
+/** The number of election timeouts after which the leader counts as lost, as in etcd. Even an election with a split vote is over by then. */
+const ELECTION_TIMEOUTS_UNTIL_LEADER_LOST = 3;
+/** The extra failover time in a cluster with a witness. The surviving half of the voters may wait for three election timeouts before it claims the witness. After that, it still needs round trips to the witness store, and an election. */
 const WITNESS_CLAIM_TIME = { electionTimeouts: 1, ms: 2000 };
 
-/**
- * Returns how long a cluster may be without a leader before its clients are told. Watches that require a
- * leader, lease renewals and the watches of applications all end by this rule, so none of them ends during a
- * failover that succeeds.
- */
+/** Returns how long a cluster may be without a leader before its clients are told. After this time, watches that require a leader, lease renewals and application watches are all ended. The time is long enough that none of them ends during a successful failover. */
 export function leaderLostAfterMs(electionTimeoutMs: number, hasWitness: boolean): number {
-  const claimMs = hasWitness
+  const witnessClaimMs = hasWitness
     ? WITNESS_CLAIM_TIME.electionTimeouts * electionTimeoutMs + WITNESS_CLAIM_TIME.ms
     : 0;
-  return ELECTION_TIMEOUTS * electionTimeoutMs + claimMs;
+  return ELECTION_TIMEOUTS_UNTIL_LEADER_LOST * electionTimeoutMs + witnessClaimMs;
 }

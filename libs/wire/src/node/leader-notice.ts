@@ -8,7 +8,7 @@ import { memberFromWire, memberToWire, type NodeMember } from "./node-status";
 
 const wire = quorate.internal.v1;
 
-/** A node's view of who leads. */
+/** A message in which a raft node announces which member it believes to be the leader. */
 export interface LeaderNotice extends PeerGossip {
   readonly sender: MemberId;
   readonly term: Term;
@@ -17,9 +17,9 @@ export interface LeaderNotice extends PeerGossip {
   readonly member: NodeMember | undefined;
   readonly room?: StoreCapacity | undefined;
   readonly isFullOfLeases?: boolean;
-  /** See `leaderLostAfterMs`. */
+  /** How long the cluster may be without a leader before clients are told. See the function `leaderLostAfterMs`. */
   readonly leaderLostAfterMs: number;
-  /** The lineage of the sender's cluster. */
+  /** The lineage of the sender's cluster: its identity, and the identities of the clusters that it replaced. */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -78,14 +78,14 @@ function lineageFromWire({
   restoredIndex,
   origin,
 }: quorate.internal.v1.LeaderNotice): Lineage {
-  const [current, ...ancestors] = lineage.map(identityFromWire);
-  const successors = outlived
+  const [currentIdentity, ...ancestors] = lineage.map(identityFromWire);
+  const outlivedSuccessorClusters = outlived
     .map(identityFromWire)
     .map(({ clusterId, replacedAt = 0 }) => ({ clusterId, orderedAt: replacedAt }));
   return {
-    ...current!,
+    ...currentIdentity!,
     ancestors,
-    ...(successors.length > 0 && { outlived: successors }),
+    ...(outlivedSuccessorClusters.length > 0 && { outlived: outlivedSuccessorClusters }),
     ...(restoredIndex != null && { restoredIndex: toSafeCounter(restoredIndex, "restored_index") }),
     ...(origin && { origin: originFromWire(origin) }),
   };
@@ -96,10 +96,10 @@ function originToWire({
   mark = 0,
   rollbacks,
   hasJumped,
-  ...state
+  ...indexAndRevision
 }: Origin): quorate.internal.v1.Origin.$Properties {
   return {
-    ...state,
+    ...indexAndRevision,
     clusterId: wireId(clusterId),
     mark,
     rollbacks: rollbacks ?? null,
@@ -134,7 +134,7 @@ function sideReportToWire({
   return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
 }
 
-/** Converts a side report. Returns `undefined` for a state that only a newer release knows. */
+/** Converts a `SideReport` from its protobuf form. Returns `undefined` if the reported state is known only to a newer release. */
 function sideReportFromWire({
   kind,
   from,
@@ -175,7 +175,7 @@ function identityFromWire(clusterIdentity: quorate.internal.v1.ClusterIdentity.$
   const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
   const replacedAt = toSafeCounter(clusterIdentity.replacedAt ?? 0, "replaced_at");
   const nextRevision = toSafeCounter(clusterIdentity.nextRevision ?? 0, "next_revision");
-  const fork = {
+  const forkPoint = {
     term: termFromWire(forkTerm),
     index: toSafeCounter(forkIndex, "index"),
     revision: revisionOf(forkRevision ?? 0),
@@ -183,7 +183,7 @@ function identityFromWire(clusterIdentity: quorate.internal.v1.ClusterIdentity.$
   return {
     clusterId: unsignedId(clusterId ?? 0),
     ...(mark ? { mark } : {}),
-    ...(fork.term > 0 && { fork }),
+    ...(forkPoint.term > 0 && { fork: forkPoint }),
     ...(replacedAt > 0 && { replacedAt }),
     ...(clusterIdentity.isFailover === true && { isFailover: true }),
     ...(clusterIdentity.isInPlace === true && { isInPlace: true }),
@@ -199,27 +199,25 @@ function rivalFromWire({
   return { url: url ?? "", isSuccessor: isSuccessor === true, isUnrelated: isUnrelated === true };
 }
 
-function storeCapacityFromWire(room: quorate.internal.v1.Room.$Properties): StoreCapacity {
+function storeCapacityFromWire(wireCapacity: quorate.internal.v1.Room.$Properties): StoreCapacity {
   return {
-    revision: toSafeCounter(room.revision ?? 0, "revision"),
-    quotaBytes: toSafeCounter(room.quotaBytes ?? 0, "quota_bytes"),
-    freeBytes: toSafeCounter(room.freeBytes ?? 0, "free_bytes"),
-    historyBytes: toSafeCounter(room.historyBytes ?? 0, "history_bytes"),
-    keptMs: toSafeCounter(room.keptMs ?? 0, "kept_ms"),
-    waitMs: toSafeCounter(room.waitMs ?? 0, "wait_ms"),
+    revision: toSafeCounter(wireCapacity.revision ?? 0, "revision"),
+    quotaBytes: toSafeCounter(wireCapacity.quotaBytes ?? 0, "quota_bytes"),
+    freeBytes: toSafeCounter(wireCapacity.freeBytes ?? 0, "free_bytes"),
+    historyBytes: toSafeCounter(wireCapacity.historyBytes ?? 0, "history_bytes"),
+    keptMs: toSafeCounter(wireCapacity.keptMs ?? 0, "kept_ms"),
+    waitMs: toSafeCounter(wireCapacity.waitMs ?? 0, "wait_ms"),
   };
 }
 
 /**
- * Returns whether a notice is older than the last one of its sender, because its term is lower. A last notice
- * without a leader doesn't count: a candidate announces its new term before that is durable, and may have
- * restarted without it.
+ * True if a leader notice has a lower term than the previous notice from the same sender. A previous notice that names no leader doesn't count: a candidate announces its new term before the term is durable, and may restart with the old term.
  *
- * @param last `undefined` if the sender has sent no notice yet.
+ * @param lastNotice The sender's previous notice, or `undefined` if there is none.
  */
 export function isStaleNotice(
   notice: Pick<LeaderNotice, "term">,
-  last: Pick<LeaderNotice, "term" | "leader"> | undefined,
+  lastNotice: Pick<LeaderNotice, "term" | "leader"> | undefined,
 ): boolean {
-  return last?.leader !== undefined && last.term > notice.term;
+  return lastNotice?.leader !== undefined && lastNotice.term > notice.term;
 }

@@ -5,7 +5,7 @@ import { decodeNodeResponse } from "./node-requests";
 
 const wire = quorate.internal.v1;
 
-/** A request to a single member that may take long. */
+/** A maintenance request, which goes to a single member and may take a long time. */
 export type MaintenanceQuery =
   /** Returns a hash of the key-values up to `revision`; 0 means the current one. */
   | { readonly kind: "hash-kv"; readonly revision: Revision }
@@ -13,7 +13,7 @@ export type MaintenanceQuery =
   | { readonly kind: "hash-state"; readonly revision: Revision }
   /** Returns a hash of all stored rows. */
   | { readonly kind: "hash" }
-  /** Returns the sizes of a prefix and its parts. */
+  /** Returns the storage used by the keys under a prefix, in total and for each entry below the prefix. */
   | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
   /** Returns the numbers of jobs in the work queues. */
   | { readonly kind: "queues" }
@@ -28,26 +28,26 @@ export type RawMaintenanceQuery =
 
 export interface MaintenanceRequest {
   readonly query: MaintenanceQuery;
-  /** The sender waits no longer than this. */
+  /** How long the sender waits for the response. */
   readonly timeoutMs: number;
 }
 
 /** @param timeoutMs At most 2^32-1. */
 export function encodeMaintenanceRequest(query: RawMaintenanceQuery, timeoutMs: number): Uint8Array {
-  const timeout = { timeoutMs: Math.ceil(timeoutMs) };
+  const timeoutField = { timeoutMs: Math.ceil(timeoutMs) };
   switch (query.kind) {
     case "hash-kv":
-      return wire.MaintenanceRequest.encode({ hashKv: query.bytes, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ hashKv: query.bytes, ...timeoutField }).finish();
     case "hash":
-      return wire.MaintenanceRequest.encode({ hash: query.bytes, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ hash: query.bytes, ...timeoutField }).finish();
     case "usage":
-      return wire.MaintenanceRequest.encode({ usage: query.bytes, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ usage: query.bytes, ...timeoutField }).finish();
     case "queues":
-      return wire.MaintenanceRequest.encode({ queues: true, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ queues: true, ...timeoutField }).finish();
     case "hash-state":
-      return wire.MaintenanceRequest.encode({ hashState: query.revision, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ hashState: query.revision, ...timeoutField }).finish();
     case "compacted":
-      return wire.MaintenanceRequest.encode({ compacted: query.revision, ...timeout }).finish();
+      return wire.MaintenanceRequest.encode({ compacted: query.revision, ...timeoutField }).finish();
   }
 }
 
@@ -67,7 +67,7 @@ export function encodeTimelineRequest(json: string): Uint8Array {
 }
 
 /**
- * Returns `undefined` for another kind of maintenance request.
+ * Returns the JSON query of a timeline request, or `undefined` if `bytes` is another kind of maintenance request.
  *
  * @throws {DecodeError}
  */
@@ -101,7 +101,7 @@ function queryFromWire(message: quorate.internal.v1.MaintenanceRequest.$Properti
 }
 
 /**
- * Decodes a member's response to "hash-kv" or "hash-state". `undefined`: it has no hash.
+ * Decodes a member's response to a "hash-kv" or "hash-state" request. Returns `undefined` if the member refused the request or failed to compute the hash.
  *
  * @throws {DecodeError}
  */
@@ -124,7 +124,7 @@ export function decodeHashResponse(
 }
 
 /**
- * Returns the time from which events are wanted.
+ * Decodes an EventsRequest, and returns the time from which timeline events are requested.
  *
  * @throws {DecodeError}
  */
@@ -133,7 +133,7 @@ export function decodeEventsRequest(bytes: Uint8Array): number {
 }
 
 /**
- * Returns the revisions.
+ * Decodes a RevisionTimesRequest, and returns the revisions whose write times are requested.
  *
  * @throws {DecodeError}
  */

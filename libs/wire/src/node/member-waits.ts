@@ -7,15 +7,15 @@ export type MemberWaits = { [step in MemberStep]?: number };
 
 type Headers = Readonly<Record<string, string>>;
 
-/** The header of a member's slow responses. It has the milliseconds of each stage, such as `120,3,1,0`. */
-const WAITS_HEADER = "Quorate-Waits";
+/** The header that a member adds to a slow response. The value lists the milliseconds that the request waited in each of `MEMBER_STEPS`, such as `120,3,1,0`. */
+const WAIT_TIMES_HEADER = "Quorate-Waits";
 
-export function waitHeaders(waits: MemberWaits): Headers {
-  return { [WAITS_HEADER]: MEMBER_STEPS.map((step) => Math.round(waits[step] ?? 0)).join() };
+export function waitHeaders(waitMsByStage: MemberWaits): Headers {
+  return { [WAIT_TIMES_HEADER]: MEMBER_STEPS.map((step) => Math.round(waitMsByStage[step] ?? 0)).join() };
 }
 
 export function readMemberWaits(headers: Headers | undefined): MemberWaits {
-  const numbers = headers?.[WAITS_HEADER]?.split(",").map(Number) ?? [];
-  const waits = MEMBER_STEPS.map((step, index) => [step, numbers[index] ?? 0] as const);
-  return Object.fromEntries(waits.filter(([, ms]) => ms > 0));
+  const waitTimesMs = headers?.[WAIT_TIMES_HEADER]?.split(",").map(Number) ?? [];
+  const stageWaitPairs = MEMBER_STEPS.map((step, index) => [step, waitTimesMs[index] ?? 0] as const);
+  return Object.fromEntries(stageWaitPairs.filter(([, ms]) => ms > 0));
 }

@@ -16,33 +16,30 @@ import { optionalMemberId, termFromWire } from "../raft-numbers";
 import type { SiteChangeRequest } from "./site-change";
 
 const wire = quorate.internal.v1;
-type WireEntry = quorate.internal.v1.MembershipEntry.$Properties;
+type WireMembershipEntry = quorate.internal.v1.MembershipEntry.$Properties;
 
 /** A request to the leader: a membership change or a leadership transfer. */
 export interface MembershipChangeRequest {
   readonly operation:
     | { readonly kind: "change"; readonly request: MembershipRequest }
     | { readonly kind: "move-leader"; readonly to: MemberId }
-    /** An empty address removes the witness. */
+    /** Sets the address of the witness store. An empty address removes the witness. */
     | { readonly kind: "witness"; readonly address: string }
     | SiteChangeRequest;
   /** If true, the membership is changed even if too few members would be reachable afterwards. */
   readonly skipHealthCheck: boolean;
 }
 
-/**
- * Encodes the payload of a configuration entry. "leave-joint" has an empty payload, because the Raft core
- * creates this entry itself.
- */
+/** Encodes the payload of a Raft configuration entry. The entry that leaves a joint configuration ("leave-joint") has an empty payload, because the Raft core creates that entry itself. */
 export function encodeMembershipEntry(request: MembershipRequest): Uint8Array {
   if (request.change.kind === "leave-joint") return EMPTY_BYTES;
-  return wire.MembershipEntry.encode(entryToWire(request)).finish();
+  return wire.MembershipEntry.encode(membershipEntryToWire(request)).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
   if (payload.length === 0) return { changeId: 0n, change: { kind: "leave-joint" } };
-  return entryFromWire(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
+  return membershipEntryFromWire(decodeMessage("MembershipEntry", wire.MembershipEntry, payload));
 }
 
 export function encodeMembershipChangeRequest({
@@ -55,7 +52,7 @@ export function encodeMembershipChangeRequest({
     return wire.MembershipRequest.encode({ witness: operation.address, skipHealthCheck }).finish();
   return wire.MembershipRequest.encode(
     operation.kind === "change"
-      ? { change: entryToWire(operation.request), skipHealthCheck }
+      ? { change: membershipEntryToWire(operation.request), skipHealthCheck }
       : { moveLeader: wireId(operation.to), skipHealthCheck },
   ).finish();
 }
@@ -67,9 +64,9 @@ export function decodeMembershipChangeRequest(bytes: Uint8Array): MembershipChan
     wire.MembershipRequest,
     bytes,
   );
-  if (change) return { operation: { kind: "change", request: entryFromWire(change) }, skipHealthCheck };
+  if (change) return { operation: { kind: "change", request: membershipEntryFromWire(change) }, skipHealthCheck };
   if (moveLeader != null)
-    return { operation: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
+    return { operation: { kind: "move-leader", to: memberIdFromWire(moveLeader) }, skipHealthCheck };
   if (witness != null) return { operation: { kind: "witness", address: witness }, skipHealthCheck };
   if (site) {
     const isFailover = site.isFailover === true;
@@ -115,11 +112,11 @@ export function decodeMembershipResult(bytes: Uint8Array): MembershipResult {
   };
 }
 
-function entryToWire({ changeId, change }: MembershipRequest): WireEntry {
+function membershipEntryToWire({ changeId, change }: MembershipRequest): WireMembershipEntry {
   return { changeId: wireId(changeId), ...changeToWire(change) };
 }
 
-function changeToWire(change: MembershipChange): Omit<WireEntry, "changeId"> {
+function changeToWire(change: MembershipChange): Omit<WireMembershipEntry, "changeId"> {
   switch (change.kind) {
     case "found": {
       const members = change.members.map((member) => clusterMemberToWire(member, "voter"));
@@ -201,11 +198,11 @@ function changeToWire(change: MembershipChange): Omit<WireEntry, "changeId"> {
   }
 }
 
-function entryFromWire(entry: WireEntry): MembershipRequest {
+function membershipEntryFromWire(entry: WireMembershipEntry): MembershipRequest {
   return { changeId: unsignedId(entry.changeId ?? 0), change: changeFromWire(entry) };
 }
 
-function changeFromWire(entry: WireEntry): MembershipChange {
+function changeFromWire(entry: WireMembershipEntry): MembershipChange {
   const { found, add, replace, update, publish, refound, admit, displace, leave, switchVoters, failOver } =
     entry;
   if (found) {
@@ -221,33 +218,33 @@ function changeFromWire(entry: WireEntry): MembershipChange {
       learnersMax: add.learnersMax ?? 0,
     };
   }
-  if (entry.promote != null) return { kind: "promote", id: memberId(entry.promote) };
-  if (entry.remove != null) return { kind: "remove", id: memberId(entry.remove) };
-  if (replace) return { kind: "replace", id: memberId(replace.id), by: clusterMemberFromWire(replace.by) };
-  if (admit) return admissionFromWire(admit);
+  if (entry.promote != null) return { kind: "promote", id: memberIdFromWire(entry.promote) };
+  if (entry.remove != null) return { kind: "remove", id: memberIdFromWire(entry.remove) };
+  if (replace) return { kind: "replace", id: memberIdFromWire(replace.id), by: clusterMemberFromWire(replace.by) };
+  if (admit) return admitMemberChangeFromWire(admit);
   if (displace)
     return {
       kind: "displace",
-      id: memberId(displace.id),
-      by: memberId(displace.by),
+      id: memberIdFromWire(displace.id),
+      by: memberIdFromWire(displace.by),
       at: toSafeCounter(displace.at, "at"),
     };
-  if (leave) return { kind: "leave", id: memberId(leave.id), at: toSafeCounter(leave.at, "at") };
-  if (switchVoters) return { kind: "switch", voters: (switchVoters.voters ?? []).map(memberId) };
+  if (leave) return { kind: "leave", id: memberIdFromWire(leave.id), at: toSafeCounter(leave.at, "at") };
+  if (switchVoters) return { kind: "switch", voters: (switchVoters.voters ?? []).map(memberIdFromWire) };
   if (failOver) {
     const clusterId = unsignedId(failOver.clusterId ?? 0);
-    return { kind: "failover", clusterId, id: memberId(failOver.id), at: toSafeCounter(failOver.at, "at") };
+    return { kind: "failover", clusterId, id: memberIdFromWire(failOver.id), at: toSafeCounter(failOver.at, "at") };
   }
   if (entry.witness) {
     const { address, object } = entry.witness;
     return { kind: "witness", address: address ?? "", ...(object ? { object } : {}) };
   }
-  if (update) return { kind: "update", id: memberId(update.id), peerUrls: update.peerUrls ?? [] };
+  if (update) return { kind: "update", id: memberIdFromWire(update.id), peerUrls: update.peerUrls ?? [] };
   if (publish) {
     const { id, name, clientUrls, clusterVersionMax, site, standby } = publish;
     return {
       kind: "publish",
-      id: memberId(id),
+      id: memberIdFromWire(id),
       name: name ?? "",
       clientUrls: clientUrls ?? [],
       clusterVersionMax: clusterVersionMax ?? 0,
@@ -279,19 +276,19 @@ function changeFromWire(entry: WireEntry): MembershipChange {
   throw new DecodeError("MembershipEntry", "its change is not known", { unknownKind: true });
 }
 
-function admissionFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
-  const replaces = optionalMemberId(admit.replaces ?? 0);
-  const former = optionalMemberId(admit.former ?? 0);
-  const standing = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
+function admitMemberChangeFromWire(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
+  const replacedMemberId = optionalMemberId(admit.replaces ?? 0);
+  const formerMemberId = optionalMemberId(admit.former ?? 0);
+  const nonVoterStatus = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
   const member: ClusterMember = {
     ...clusterMemberFromWire(admit.member),
-    ...(standing && { standing }),
-    ...(replaces !== undefined && { replaces }),
+    ...(nonVoterStatus && { standing: nonVoterStatus }),
+    ...(replacedMemberId !== undefined && { replaces: replacedMemberId }),
   };
   return {
     kind: "admit",
     member,
-    ...(former !== undefined && { former }),
+    ...(formerMemberId !== undefined && { former: formerMemberId }),
     at: toSafeCounter(admit.at, "at"),
   };
 }
@@ -311,6 +308,6 @@ function clusterMemberFromWire(
   return { id, name, peerUrls, clientUrls };
 }
 
-function memberId(id: WireInt64 | null | undefined): MemberId {
+function memberIdFromWire(id: WireInt64 | null | undefined): MemberId {
   return unsignedId(id ?? 0) as MemberId;
 }

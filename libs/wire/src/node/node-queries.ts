@@ -1,8 +1,4 @@
-/**
- * The queries that a process may send to a raft-node, besides that for its status. Each query has its own
- * response type here. In the protocol they are fields of the status request and of its response, where
- * members of 0.4.0 expect them.
- */
+/** The queries that a process can send to a raft node, in addition to the plain status request. In this file, each query has its own response type. On the wire, the queries and their results are extra fields of the status request and response, because members of release 0.4.0 expect them there. */
 import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
@@ -13,17 +9,17 @@ const wire = quorate.internal.v1;
 
 export type NodeQuery =
   | { readonly kind: "status" }
-  /** Requests the status reports that the member keeps. The response is a {@link StatusWithReports}. */
+  /** Requests the status reports that gateways, fan-outs and backup agents have left with the member. The response is a {@link StatusWithReports}. */
   | { readonly kind: "notes" }
-  /** The response is a {@link StatusWithMetrics}. */
+  /** Requests the member's metrics. The response is a {@link StatusWithMetrics}. */
   | { readonly kind: "metrics" }
-  /** The response is a {@link StatusWithTimeline}. `query` is JSON. */
+  /** Requests events from the member's timeline. `query` is JSON. The response is a {@link StatusWithTimeline}. */
   | { readonly kind: "timeline"; readonly query: string }
-  /** The response is a {@link StatusWithBackups}. `query` is JSON. */
+  /** Requests what the member knows about backups. `query` is JSON. The response is a {@link StatusWithBackups}. */
   | { readonly kind: "backups"; readonly query: string }
-  /** The response is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
+  /** Requests the leases that expired after the log index `after`. The response is an {@link ExpiredLeaseList}. */
   | { readonly kind: "expired-leases"; readonly after: number }
-  /** Delivers a status report. The member keeps it, and responds with its own status. */
+  /** Delivers the sender's status report. The member stores the report, and responds with its own status. */
   | { readonly kind: "leave-note"; readonly note: StatusReport };
 
 export interface StatusWithReports extends NodeStatus {
@@ -41,7 +37,7 @@ export interface StatusWithTimeline extends NodeStatus {
 }
 
 export interface StatusWithBackups extends NodeStatus {
-  /** What the member remembers of backups, as JSON. It is `undefined` if the member doesn't report that. */
+  /** The backup information that the member has stored, as JSON, or `undefined` if the member doesn't report any. */
   readonly backups: string | undefined;
 }
 
@@ -62,23 +58,20 @@ export interface StatusReportWithAge extends StatusReport {
 export interface ExpiredLeaseList {
   /** The expired leases, in the order of the log. */
   readonly leases: readonly ExpiredLease[];
-  /** Leases that expired up to this log entry may be missing. */
+  /** The list may lack leases that expired at or before this log index. */
   readonly forgottenUpTo: number;
 }
 
-/** A lease that nobody renewed. */
+/** A lease that has expired because nobody renewed it. */
 export interface ExpiredLease {
   readonly id: LeaseId;
-  /** The revision at which its keys were deleted. */
+  /** The revision at which the lease's keys were deleted. */
   readonly revision: Revision;
-  /** An applied log entry, at or after the one that ended the lease. */
+  /** The index of an applied log entry: the entry that ended the lease, or a later entry. */
   readonly index: number;
 }
 
-/**
- * The parcel kind of queries. A query that comes as a parcel and requests only the status gets a parcel of
- * {@link NODE_STATUSES} as its response.
- */
+/** Lets a node query be passed within a process as a parcel (an object that is not encoded). A plain status query that arrives as a parcel is answered with a parcel of the kind {@link NODE_STATUSES}. */
 export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
@@ -151,7 +144,7 @@ export function encodeNodeQueryResponse(
 }
 
 /**
- * Also decodes a {@link StatusWithReports}, whose metrics are empty.
+ * Decodes a status response with metrics. Also accepts a {@link StatusWithReports}; `metrics` is then empty.
  *
  * @throws {DecodeError}
  */

@@ -35,45 +35,33 @@ export interface ProposeRequest {
   readonly expectedTerm: Term;
   /** An encoded command batch, which becomes the payload of the log entry. */
   readonly batch: Uint8Array;
-  /**
-   * A random 64-bit id, new at each start of the gateway. Together with `sequence` it identifies the
-   * proposal.
-   */
+  /** The gateway's id: a random 64-bit number, chosen at each start. Together with `sequence`, it identifies the proposal. */
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: RespondAs;
-  /** True if the gateway has no memory for large responses now, and wants to fetch them later. */
+  /** True if the gateway has no memory for large responses now. The member then keeps such responses for the gateway to fetch later. */
   readonly leavesUnread?: boolean | undefined;
   /** The trace contexts, if some commands are sampled for tracing. */
   readonly traces?: readonly CommandTrace[] | undefined;
-  /**
-   * The write stamps, if some commands are from the client library. The leader keeps a client's writes in
-   * order by them.
-   */
+  /** The ordering stamps of the commands that come from Quorate's client library. The leader uses the stamps to keep each client's writes in order. */
   readonly stamps?: readonly StampedCommands[] | undefined;
 }
 
-/**
- * The member to name in response headers, no matter which member responds. So clients of a gateway always see
- * the same member, as with an etcd endpoint. `undefined` means the member that responds.
- */
+/** The member id to put into response headers, regardless of which member responds. So the clients of a gateway always see the same member id, as with an etcd endpoint. `undefined` means the id of the responding member. */
 export type RespondAs = MemberId | undefined;
 
 export interface ReadRequest {
   readonly reads: readonly RawRead[];
   /** If true, the member responds from its current applied state, without confirming it with a quorum. */
   readonly serializable: boolean;
-  /** A member whose state has a lower revision confirms the read with a quorum anyway. Default: 0. */
+  /** The minimum revision for a serializable read. A member whose applied revision is lower performs a linearizable read instead. Default: 0. */
   readonly minRevision?: number;
   readonly answerAs?: RespondAs;
-  /** True if the gateway prefers one large response, which it fetches in parts, to several slices. */
+  /** True if the gateway prefers to get a large range as one response, which it fetches in parts, rather than reading the range in several slices. */
   readonly takesLarge?: boolean;
-  /**
-   * How long the reads may take. "long": they are interleaved with other work, and a read that needs several
-   * steps is postponed. "steps": the request is such a postponed read. Default: they are short.
-   */
+  /** How long the reads may take. "long" means that the reads are interleaved with other work, and that a read which needs several steps is postponed. "steps" means that this request retries such a postponed read. By default the reads are short. */
   readonly length?: "long" | "steps" | undefined;
-  /** True if the request has one slice, whose whole range is wanted as a large response. */
+  /** True if the request contains a single "slice" read, and the gateway wants that read's whole range as one large response, to be fetched in parts. */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: ResponsePartRequest;
@@ -89,7 +77,7 @@ export interface LeaseRequest<Query = RawLeaseQuery> {
 export interface RawLeaseQuery {
   readonly kind: LeaseQuery["kind"];
   readonly bytes: Uint8Array;
-  /** Set while authentication is on. */
+  /** The authenticated user. Set only while authentication is enabled. */
   readonly caller?: Caller | undefined;
 }
 
@@ -98,7 +86,7 @@ export type LeaseQuery = (
   | { readonly kind: "keep-alive"; readonly id: LeaseId }
   | { readonly kind: "time-to-live"; readonly id: LeaseId; readonly keys: boolean }
 ) & {
-  /** Set if the gateway has checked no user. */
+  /** Set if the gateway has not checked any user's permissions for this query. */
   readonly isUnchecked?: true;
 };
 
@@ -107,7 +95,7 @@ export type Result = { readonly cost?: CommandCost } & (
   | {
       readonly ok: true;
       readonly bytes: Uint8Array;
-      /** For a response with only a part of a range: where the rest starts. */
+      /** Set if the response covers only the beginning of a range. The rest of the range starts at this key. */
       readonly next?: Uint8Array;
       /**
        * The id of a large response. `bytes` then contains only its header, and the rest must be fetched in
@@ -118,7 +106,7 @@ export type Result = { readonly cost?: CommandCost } & (
   | { readonly ok: false; readonly failure: Failure }
 );
 
-/** A refused request. Nothing of it was applied or will be, except with the reason "restarted". */
+/** A node's refusal of a request. Nothing of the request has been or will be applied, unless the reason is "restarted". */
 export interface Refusal {
   readonly reason: RefusalReason;
   /** The leader and its term, as far as the refusing node knows. */
@@ -134,19 +122,16 @@ export type RefusalReason =
   | "not-confirmed"
   | "stopping"
   | "malformed"
-  /** Another leader's entry has replaced this one before it was committed. */
+  /** Another leader's log entry has overwritten the request's entry before it was committed. */
   | "superseded"
-  /**
-   * The outcome is unknown: the node has restarted since the requested term. It may have accepted this
-   * request before that, because the broker can deliver a request twice.
-   */
+  /** The outcome is unknown, because the node has restarted during or since the requested term. The broker can deliver a request twice, so the node may have accepted the same request before the restart. */
   | "restarted"
   /** Another membership change is in progress, or this leader may not change the membership yet. */
   | "configuration-pending"
-  /** The node is newer and has a reason that this version doesn't know. */
+  /** The node runs a newer release, and has sent a reason that this release doesn't know. */
   | "unspecified";
 
-/** One result for each command or read, in the same order. */
+/** A raft node's response to a batch: either one result for each command or read, in request order, or a refusal of the whole batch. */
 export type NodeResponse =
   | { readonly kind: "results"; readonly results: readonly Result[] }
   | { readonly kind: "refused"; readonly refusal: Refusal };
@@ -175,10 +160,7 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
 
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
-/**
- * Converts a proposal to a request within the same process. It encodes only the batch, which the log needs as
- * bytes. The batch's memory never changes.
- */
+/** Converts a proposal to a ProposeRequest for a raft node in the same process. Only the command batch is encoded, because the log needs it as bytes. The batch's memory never changes afterwards. */
 export function toProposeRequest({
   expectedTerm,
   gateway,
@@ -226,7 +208,7 @@ function encodeProposal({
 }
 
 /**
- * `batch` is a view into `bytes`.
+ * Decodes a ProposeRequest. The returned `batch` is a view into `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -267,16 +249,13 @@ export function encodeReadRequest({
   }).finish();
 }
 
-/**
- * Encodes the request for a part of a large response. It is sent as a read request, because broker
- * permissions are given by subject.
- */
+/** Encodes the request for one part of a large response. The request is wrapped in a ReadRequest, because broker permissions are granted per subject, and this way it needs no subject of its own. */
 export function encodeResponsePartRequest(part: ResponsePartRequest): Uint8Array {
   return encodeReadRequest({ reads: [], serializable: false, part });
 }
 
 /**
- * The reads are views into `bytes`.
+ * Decodes a ReadRequest. The returned reads are views into `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -300,7 +279,7 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   return message.part ? { ...request, part: responsePartRequestFromWire(message.part) } : request;
 }
 
-/** ProposeResponse and LeaseResponse have the same bytes as a ReadResponse, so one codec serves all three. */
+/** Encodes a raft node's response. ProposeResponse, LeaseResponse and ReadResponse have the same wire format, so one codec serves all three. */
 export function encodeNodeResponse(response: NodeResponse): Uint8Array {
   return wire.ReadResponse.encode(
     response.kind === "results"
@@ -315,7 +294,7 @@ export function encodeResult(result: Result): Uint8Array {
 }
 
 /**
- * The results are views into `bytes`.
+ * Decodes a raft node's response to a proposal, read or lease request. The returned results are views into `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -327,7 +306,7 @@ export function decodeNodeResponse(bytes: Uint8Array): NodeResponse {
 }
 
 export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Array {
-  const wireQuery = ({
+  const leaseQueryToWire = ({
     kind,
     bytes,
     caller,
@@ -336,7 +315,7 @@ export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Ar
     return kind === "keep-alive" ? { keepAlive: bytes, unchecked } : { timeToLive: bytes, unchecked };
   };
   return wire.LeaseRequest.encode({
-    queries: queries.map(wireQuery),
+    queries: queries.map(leaseQueryToWire),
     answerAs: wireId(answerAs ?? 0n),
   }).finish();
 }
@@ -357,7 +336,7 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
 
 function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
   const encodedCaller = caller === undefined ? null : callerToWire(caller);
-  // The usual kind gets an object of a fixed shape.
+  // "slice" is the most common kind, so it gets an object literal with a fixed shape instead of a computed key.
   if (kind === "slice") return { slice: bytes, caller: encodedCaller };
   return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
 }
@@ -420,12 +399,12 @@ function outcomeFromWire(message: WireResult): Result {
 }
 
 function refusalToWire(refusal: Refusal): WireRefused {
-  return { reason: WIRE_REASONS[refusal.reason], term: refusal.term, leader: wireId(refusal.leader ?? 0n) };
+  return { reason: WIRE_REASON_BY_REFUSAL_REASON[refusal.reason], term: refusal.term, leader: wireId(refusal.leader ?? 0n) };
 }
 
 function refusalFromWire(message: WireRefused): Refusal {
   return {
-    reason: REASONS.get(message.reason ?? 0) ?? "unspecified",
+    reason: REFUSAL_REASON_BY_WIRE_REASON.get(message.reason ?? 0) ?? "unspecified",
     term: termFromWire(message.term ?? 0),
     leader: optionalMemberId(message.leader ?? 0),
   };
@@ -433,7 +412,7 @@ function refusalFromWire(message: WireRefused): Refusal {
 
 const { Reason } = wire.Refused;
 
-const WIRE_REASONS: Readonly<Record<RefusalReason, quorate.internal.v1.Refused.Reason>> = {
+const WIRE_REASON_BY_REFUSAL_REASON: Readonly<Record<RefusalReason, quorate.internal.v1.Refused.Reason>> = {
   unspecified: Reason.UNSPECIFIED,
   "not-leader": Reason.NOT_LEADER,
   "wrong-term": Reason.WRONG_TERM,
@@ -446,6 +425,6 @@ const WIRE_REASONS: Readonly<Record<RefusalReason, quorate.internal.v1.Refused.R
   "configuration-pending": Reason.CONFIGURATION_PENDING,
 };
 
-const REASONS: ReadonlyMap<number, RefusalReason> = new Map(
-  Object.entries(WIRE_REASONS).map(([reason, number]) => [number, reason as RefusalReason]),
+const REFUSAL_REASON_BY_WIRE_REASON: ReadonlyMap<number, RefusalReason> = new Map(
+  Object.entries(WIRE_REASON_BY_REFUSAL_REASON).map(([reason, wireReason]) => [wireReason, reason as RefusalReason]),
 );

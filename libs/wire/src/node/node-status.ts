@@ -31,14 +31,14 @@ export interface NodeStatus {
   readonly term: Term;
   readonly leader: MemberId | undefined;
   readonly lastIndex: LogIndex;
-  /** The term of that entry. Missing while the log is empty. */
+  /** The term of the last log entry. Missing while the log is empty. */
   readonly lastTerm?: Term;
   /** The two sets of voters during a joint configuration, which needs a majority of each. */
   readonly joint?: VoterSets<bigint> | undefined;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly revision: Revision;
-  /** -1 before the first compaction. */
+  /** The revision of the last compaction, or -1 if there has been none. */
   readonly compactRevision: Revision;
   readonly dbSizeBytes: number;
   /** A hash over the changes of all applied entries. It is equal on all members at equal `appliedIndex`. */
@@ -55,45 +55,36 @@ export interface NodeStatus {
   readonly alarms: readonly Alarm[];
   /** The removed members that an active alarm still names. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
-  /**
-   * True if the log has lost entries. Until it has them again, the member serves no requests and can't lead.
-   */
+  /** True if the member's log has lost entries. Until the entries are replicated again, the member serves no requests and can't become leader. */
   readonly repairing: boolean;
-  /** Unsafe options of this start, such as "--force-new-cluster". The operator must remove them again. */
+  /** The unsafe options with which the member was started, such as "--force-new-cluster". The operator must remove them again. */
   readonly unsafeOptions: readonly string[];
   /** The cluster version, which decides how members apply entries. */
   readonly clusterVersion: number;
   /** The highest cluster version that this member supports. */
   readonly clusterVersionMax: number;
   readonly integrity: IntegrityStatus;
-  /**
-   * The index of the entry at which the member is blocked, because it can't apply it. 0 means that it isn't
-   * blocked.
-   */
+  /** The index of a log entry that the member can't apply, and at which it is therefore blocked. 0 means that the member isn't blocked. */
   readonly heldIndex: number;
-  /** Number of requests since the start that had no effect, because no member could apply them. */
+  /** The number of requests, since this member started, that had no effect because no member could apply them. */
   readonly voidedRequests: number;
-  /**
-   * What the automatic replacement of members does or waits for, as a text for people. Only a leader has one.
-   */
+  /** A human-readable text that says what the automatic replacement of failed members is doing or waiting for. Only the leader reports this text. */
   readonly healing?: string;
   /** The state of the witness, as this member sees it. */
   readonly witness?: string;
-  /** The addresses of the witness objects of the current voters, if they have any. */
+  /** The addresses of the objects in the witness store that half of the current voters may claim. Missing if there are none. */
   readonly witnessObjects?: readonly string[];
-  /**
-   * The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it.
-   */
+  /** The version of the users and roles that the member has applied: see `authVersionOf`. Missing if the member doesn't report it. */
   readonly authVersion?: number;
   /** Fields of the response to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
 
-/** Numbers of checks since the member's start that were completed and found no corruption in its own data. */
+/** Counts the integrity checks, since the member started, that completed without finding corruption in the member's own data. */
 export interface IntegrityStatus {
   readonly stateScrubs: number;
   readonly logScrubs: number;
-  /** Comparisons of the hashes of all members that answered. Only a leader makes them. */
+  /** The number of times that the state hashes of all responding members were compared. Only a leader does this. */
   readonly hashChecks: number;
 }
 

@@ -3,14 +3,14 @@ import { fieldSize, PartWriter } from "@quorate/protocol";
 import { encodeResult, type Result } from "./node-requests";
 import { rangeSize, writeRange } from "../etcd-api/response-parts";
 
-/** The response to a range, which isn't encoded yet. */
+/** The result of a range read that is not encoded yet. */
 export class RangeResult {
   /** The size of the encoded RangeResponse. */
   readonly bytes: number;
 
   /**
    * @param header An encoded RangeResponse that has only its header.
-   * @param next See `Result`.
+   * @param next The key at which the rest of the range starts, if the result covers only the beginning of the range.
    */
   constructor(
     readonly header: Uint8Array,
@@ -21,15 +21,14 @@ export class RangeResult {
   }
 }
 
-/** The fields of quorate.internal.v1.Result and of its message Partial. */
-const OK = 1;
-const PARTIAL = 3;
-const PARTIAL_RESPONSE = 1;
-const PARTIAL_NEXT = 2;
+/** The protobuf field numbers of quorate.internal.v1.Result and of its nested message Partial. */
+const OK_FIELD = 1;
+const PARTIAL_FIELD = 3;
+const PARTIAL_RESPONSE_FIELD = 1;
+const PARTIAL_NEXT_FIELD = 2;
 
 /**
- * Encodes a ReadResponse with these results. A large response spends most of its time in copies, and here
- * each value is copied only once: all sizes are known before the first byte is written.
+ * Encodes a ReadResponse with these results. Copying dominates the cost of a large response. So all sizes are computed first, and each value is copied only once.
  *
  * @param allocate Returns memory of the given size.
  */
@@ -37,45 +36,45 @@ export function encodeReadResults(
   results: readonly (Result | RangeResult)[],
   allocate?: (bytes: number) => Uint8Array,
 ): Uint8Array {
-  const elements = results.map(toElement);
+  const elements = results.map(toResultElement);
   let size = 0;
-  for (const element of elements) size += fieldSize(sizeOf(element));
+  for (const element of elements) size += fieldSize(encodedElementSize(element));
   const writer = new PartWriter(fieldSize(size), allocate);
   writer.begin(1, size);
   for (const element of elements) {
-    writer.begin(1, sizeOf(element));
+    writer.begin(1, encodedElementSize(element));
     writeElement(writer, element);
   }
   return writer.takeOnlyPart();
 }
 
-/** A result that is encoded already, or a whole response, or a range. */
+/** One result, ready to be written: an already encoded Result message, a plain successful response, or a range that is not encoded yet. */
 type ResultElement = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
 
-function toElement(result: Result | RangeResult): ResultElement {
+function toResultElement(result: Result | RangeResult): ResultElement {
   if (result instanceof RangeResult) return result;
-  const isPlain =
+  const isPlainSuccess =
     result.ok && result.next === undefined && result.large === undefined && result.cost === undefined;
-  return isPlain ? result : encodeResult(result);
+  return isPlainSuccess ? result : encodeResult(result);
 }
 
-function sizeOf(element: ResultElement): number {
+function encodedElementSize(element: ResultElement): number {
   if (element instanceof RangeResult)
-    return fieldSize(element.next === undefined ? element.bytes : partialSize(element));
+    return fieldSize(element.next === undefined ? element.bytes : partialMessageSize(element));
   return "ok" in element ? fieldSize(element.bytes.length) : element.length;
 }
 
-function partialSize({ bytes, next }: RangeResult): number {
+function partialMessageSize({ bytes, next }: RangeResult): number {
   return fieldSize(bytes) + fieldSize(next!.length);
 }
 
 function writeElement(writer: PartWriter, element: ResultElement): void {
   if (!(element instanceof RangeResult))
-    return "ok" in element ? writer.bytes(OK, element.bytes) : writer.raw(element);
+    return "ok" in element ? writer.bytes(OK_FIELD, element.bytes) : writer.raw(element);
   const { header, range, next, bytes } = element;
-  if (next !== undefined) writer.begin(PARTIAL, partialSize(element));
-  writer.begin(next === undefined ? OK : PARTIAL_RESPONSE, bytes);
+  if (next !== undefined) writer.begin(PARTIAL_FIELD, partialMessageSize(element));
+  writer.begin(next === undefined ? OK_FIELD : PARTIAL_RESPONSE_FIELD, bytes);
   writer.raw(header);
   writeRange(writer, range);
-  if (next !== undefined) writer.bytes(PARTIAL_NEXT, next);
+  if (next !== undefined) writer.bytes(PARTIAL_NEXT_FIELD, next);
 }

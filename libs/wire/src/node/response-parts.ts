@@ -3,16 +3,13 @@ import { toSafeCounter, decodeMessage, quorate, unsignedId, wireId } from "@quor
 
 const { ReadResponse } = quorate.internal.v1;
 
-/** Asks a member for one part of a large response that it keeps. */
+/** Asks a member for one part of a large response, which the member keeps until it has been fetched. */
 export interface ResponsePartRequest {
   /** The id of the response: `Result.large`. */
   readonly response: bigint;
   /** The number of the part, from 0. */
   readonly index: number;
-  /**
-   * The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole
-   * response.
-   */
+  /** The index of the first part that the requester still needs. The member can drop all earlier parts. {@link ALL_PARTS} tells the member to drop the whole response. */
   readonly neededFrom: number;
   /** If true, only the size of the response is requested. */
   readonly isSizeOnly?: boolean;
@@ -21,7 +18,7 @@ export interface ResponsePartRequest {
 export interface ResponsePart {
   /** The size of all parts together, or 0 if the member doesn't have this response any more. */
   readonly totalBytes: number;
-  /** All parts have the same size, except the last one. */
+  /** The bytes of this part. All parts of a response have the same size, except the last part. */
   readonly content: Uint8Array;
 }
 

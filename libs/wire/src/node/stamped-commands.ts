@@ -3,10 +3,7 @@ import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
 
-/**
- * A run of consecutive commands in a proposal that came in one message of a client, with that message's
- * stamp. See `WriteSequence`.
- */
+/** Consecutive commands in a proposal that arrived in one message from a client, together with that message's ordering stamp. The leader uses the stamps to keep a client's writes in order. See `WriteSequence`. */
 export interface StampedCommands {
   /** The position of the first command in the batch, from 0. */
   readonly position: number;
@@ -14,12 +11,9 @@ export interface StampedCommands {
   readonly client: number;
   readonly sequence: number;
   readonly givenUp: number;
-  /** The part of the epoch that the leader counts within its term. */
+  /** A counter that the leader keeps within its term. It is part of the epoch in a client's write stamp. */
   readonly generation: number;
-  /**
-   * The `sequence` of a proposal that must have arrived before, because it has earlier writes of the same
-   * keys. 0: none.
-   */
+  /** The `sequence` of a proposal that must arrive before this one, because it contains earlier writes of the same keys. 0 if there is no such proposal. */
   readonly after: number;
 }
 
@@ -37,7 +31,7 @@ export function stampedCommandsFromWire(
   };
 }
 
-/** The commands that the leader has left out of a proposal. Its response has no results for them. */
+/** The commands that the leader has dropped from a proposal, because their ordering stamps were stale. The leader's response has no results for them. */
 export interface StaleCommands {
   /** The leader's current generation: see {@link StampedCommands.generation}. */
   readonly generation: number;
@@ -45,25 +39,25 @@ export interface StaleCommands {
   readonly stamps: readonly number[];
 }
 
-const STALE_HEADER = "Quorate-Stale";
+const STALE_COMMANDS_HEADER = "Quorate-Stale";
 
 export function staleHeaders({ generation, stamps }: StaleCommands): Headers {
-  return { [STALE_HEADER]: [generation, ...stamps].join(" ") };
+  return { [STALE_COMMANDS_HEADER]: [generation, ...stamps].join(" ") };
 }
 
 export function readStaleCommands(headers: Headers | undefined): StaleCommands | undefined {
-  const numbers = headers?.[STALE_HEADER]?.split(" ").map(Number);
-  return numbers && { generation: numbers[0]!, stamps: numbers.slice(1) };
+  const generationAndStampIndexes = headers?.[STALE_COMMANDS_HEADER]?.split(" ").map(Number);
+  return generationAndStampIndexes && { generation: generationAndStampIndexes[0]!, stamps: generationAndStampIndexes.slice(1) };
 }
 
-/** Returns a function that says whether the command at a position of the batch was left out. */
+/** Returns a predicate that tells whether the leader has dropped the command at a given position of the batch as stale. */
 export function stalePositionFilter(
   stamps: readonly StampedCommands[],
   stale: StaleCommands,
 ): (batchPosition: number) => boolean {
-  const runs = stale.stamps.map((index) => stamps[index]!);
+  const staleCommandRuns = stale.stamps.map((index) => stamps[index]!);
   return (batchPosition) =>
-    runs.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
+    staleCommandRuns.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
 }
 
 interface TracedBatch {

@@ -1,6 +1,4 @@
-/**
- * The space that is left in the store. A leader reports it to gateways if it compacts in the mode "space".
- */
+/** The free space in the store. The leader reports it to the gateways if the auto-compaction mode is "space". */
 export interface StoreCapacity {
   /** The figures include the writes up to this revision. */
   readonly revision: number;
@@ -10,29 +8,23 @@ export interface StoreCapacity {
   readonly historyBytes: number;
   /** The minimum retention: younger history is not compacted. */
   readonly keptMs: number;
-  /** The time until enough history is old enough for a compaction. */
+  /** The time until enough history has passed the minimum retention for a compaction to run. */
   readonly waitMs: number;
 }
 
-const HISTORY_FRACTION_MIN = 0.05;
+const USEFUL_COMPACTION_HISTORY_FRACTION_MIN = 0.05;
 
-const RESERVED_FRACTION = 0.15;
+const RESERVED_SPACE_FRACTION = 0.15;
 
-/**
- * Returns the space that is reserved for clients that write little. Gateways protect all of it, and the
- * leader its second half.
- */
+/** Returns the store space that is reserved for clients that write little. Gateways keep heavy writers out of the whole reserve. The leader protects only the last half of the reserve. */
 export function reservedStoreBytes({
   historyBytes,
   freeBytes,
 }: Pick<StoreCapacity, "historyBytes" | "freeBytes">): number {
-  return RESERVED_FRACTION * (historyBytes + freeBytes);
+  return RESERVED_SPACE_FRACTION * (historyBytes + freeBytes);
 }
 
-/**
- * True if history takes a notable part of the quota. Otherwise the current keys fill the store. Waiting for a
- * compaction doesn't help then, so the alarm NOSPACE is the right reaction.
- */
+/** True if old revisions take up a significant share of the storage quota, so that a compaction would free space. Otherwise the current keys fill the store, waiting for a compaction is useless, and the NOSPACE alarm should be raised. */
 export function wouldCompactionHelp(historyBytes: number, quotaBytes: number): boolean {
-  return historyBytes >= HISTORY_FRACTION_MIN * quotaBytes;
+  return historyBytes >= USEFUL_COMPACTION_HISTORY_FRACTION_MIN * quotaBytes;
 }

@@ -1,7 +1,7 @@
-// A chunk of a snapshot or a backup takes seconds on a slow link. So its receiver may ask for it in parts.
+// Transferring one chunk of a snapshot or backup can take seconds on a slow link. So the receiver may request a chunk in smaller parts.
 import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 
-/** Some bytes of an encoded chunk. */
+/** A byte range within an encoded chunk of a snapshot or backup. */
 export interface PartRange {
   readonly offset: number;
   readonly bytes: number;
@@ -15,14 +15,11 @@ export interface ChunkPart {
   readonly isOfLastChunk: boolean;
 }
 
-/** The size limit of a chunk. No row is nearly as large. */
+/** The maximum size of a snapshot or backup chunk. No database row comes near this size. */
 const CHUNK_BYTES_MAX = 2 ** 30;
 const READ_TIME_HEADER = "Quorate-Reading-Ms";
 
-/**
- * Returns the response to a request for `range`. That is the chunk itself if the range covers it, or if the
- * request names none.
- */
+/** Encodes the response to a request for a byte range of a chunk. Returns the chunk unchanged if `range` covers all of it, or is `undefined`. */
 export function encodeChunkPart(
   chunk: Uint8Array,
   range: PartRange | undefined,
@@ -35,7 +32,9 @@ export function encodeChunkPart(
 }
 
 /**
- * @returns `undefined` for a whole chunk. `bytes` is a view into the response.
+ * Decodes a response that contains a part of a chunk. The returned `bytes` is a view into the response.
+ *
+ * @returns `undefined` if the response is a whole chunk.
  * @throws {DecodeError}
  */
 export function decodeChunkPart(response: Uint8Array): ChunkPart | undefined {
@@ -54,10 +53,7 @@ export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties |
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
 }
 
-/**
- * Returns the header that says how long the sender needed to read its response. Without it, the receiver
- * would take a slow disk for a congested link.
- */
+/** Returns a header that says how long the sender took to read the response from its disk. Without this header, the receiver would mistake a slow disk for a congested link. */
 export function readTimeHeaders(ms: number): Record<string, string> {
   return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }

@@ -29,21 +29,21 @@ import {
 } from "../log/integrity-message";
 import { termFromWire } from "../raft-numbers";
 
-type Wire = quorate.raft.v1.PeerMessage.$Properties;
+type WirePeerMessage = quorate.raft.v1.PeerMessage.$Properties;
 
-/** The format of the envelopes that this build sends and reads. */
+/** The format version of the envelopes (batches of Raft messages between members) that this build sends and reads. */
 export const PEER_FORMAT = 2;
 
-/** All Raft messages that the sender has produced for one peer in one turn, in order. */
+/** A batch of Raft messages from one member to one peer: all messages that the sender produced for that peer in one processing turn, in order. */
 export interface PeerEnvelope {
   readonly clusterId: bigint;
-  /** The random number in the lineage of the sender's data, which distinguishes clusters with the same id. */
+  /** A random number in the identity of the sender's cluster. It tells apart clusters that have the same cluster id. */
   readonly mark?: number | undefined;
   readonly from: MemberId;
   readonly to: MemberId;
-  /** The number of the sender's starts. */
+  /** The sender's start count, which rises with each restart. */
   readonly incarnation: number;
-  /** A random 32-bit number, new at each start. */
+  /** A random 32-bit number that the sender chooses at each start. */
   readonly bootNonce: number;
   readonly messages: readonly Message[];
   /** True if the sender has applied an entry that removed the receiver from the cluster. */
@@ -58,21 +58,15 @@ export interface PeerEnvelope {
    * corrupt for it to start.
    */
   readonly clusterVersionMax?: number | undefined;
-  /** True if the envelope's format is unknown here. Its messages can't be read. */
+  /** True if this build doesn't know the envelope's format version, so that the Raft messages can't be decoded. */
   readonly unreadable?: boolean | undefined;
   readonly integrity?: IntegrityMessage | undefined;
-  /**
-   * Set if the sender has dropped an envelope of the receiver, because it knows this other start of the
-   * receiver.
-   */
+  /** Set if the sender has dropped an envelope from the receiver, because the sender knows the receiver by a different start. The value identifies the start that the sender knows. */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
-/**
- * The arena for the data of entries. Nothing else is allocated here, so that the entries in Raft's cache keep
- * no other data in memory.
- */
-const entryMemory = new ByteArena();
+/** The memory arena for the data of log entries. Nothing else is allocated from this arena, so an entry in Raft's cache doesn't keep unrelated data alive. */
+const entryArena = new ByteArena();
 
 /** Encodes an envelope into new memory. */
 export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
@@ -85,9 +79,9 @@ export function encodePeerEnvelopeBorrowed(envelope: PeerEnvelope): Uint8Array {
 }
 
 function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
-  const { PeerEnvelope: type } = quorate.raft.v1;
+  const { PeerEnvelope: envelopeType } = quorate.raft.v1;
   const writer = new RecycledWriter();
-  type.encode(
+  envelopeType.encode(
     {
       clusterId: wireId(envelope.clusterId),
       from: wireId(envelope.from),
@@ -104,8 +98,8 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
     },
     writer,
   );
-  // Concatenated protobuf messages merge.
-  if (envelope.integrity !== undefined) type.encode(encodeIntegrityMessage(envelope.integrity), writer);
+  // The integrity fields are appended as a second message. Protobuf decodes concatenated messages as one merged message.
+  if (envelope.integrity !== undefined) envelopeType.encode(encodeIntegrityMessage(envelope.integrity), writer);
   return writer;
 }
 
@@ -137,7 +131,7 @@ export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
   };
 }
 
-function encodeMessage(message: Message): Wire {
+function encodeMessage(message: Message): WirePeerMessage {
   switch (message.kind) {
     case "pre-vote":
       return { preVote: { term: message.term, last: message.last, committed: message.committed ?? null } };
@@ -184,7 +178,7 @@ function encodeMessage(message: Message): Wire {
   }
 }
 
-/** Entry indexes are not sent, because the entries directly follow `previous`. */
+/** Converts an AppendEntries message to its protobuf form. The entries' indexes are not sent, because the entries directly follow `previous`. */
 function encodeAppend(message: AppendMessage): quorate.raft.v1.Append.$Properties {
   return {
     term: message.term,
@@ -208,7 +202,7 @@ function encodeAppendResponse(message: AppendResponse): quorate.raft.v1.AppendRe
     : { term, round, rejected: { previous: outcome.previous, hint: outcome.hint } };
 }
 
-function decodePeerMessage(wire: Wire): Message {
+function decodePeerMessage(wire: WirePeerMessage): Message {
   if (wire.append) return decodeAppend(wire.append);
   if (wire.appendResponse) return decodeAppendResponse(wire.appendResponse);
   if (wire.heartbeat) {
@@ -331,24 +325,24 @@ function decodeInstallSnapshot(wire: quorate.raft.v1.InstallSnapshot.$Properties
 }
 
 function decodeConfiguration(wire: quorate.raft.v1.Configuration.$Properties): Configuration {
-  const members = (ids: readonly WireInt64[] | null | undefined): MemberId[] =>
+  const toMemberIds = (ids: readonly WireInt64[] | null | undefined): MemberId[] =>
     (ids ?? []).map((id) => unsignedId(id) as MemberId);
   return {
-    incoming: members(wire.incoming),
-    outgoing: members(wire.outgoing),
-    learners: members(wire.learners),
+    incoming: toMemberIds(wire.incoming),
+    outgoing: toMemberIds(wire.outgoing),
+    learners: toMemberIds(wire.learners),
     ...pickWitnessKeys(wire),
   };
 }
 
 function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): Entry {
-  const type = ENTRY_TYPES[wire.type ?? 0];
+  const type = ENTRY_TYPES_BY_WIRE_TYPE[wire.type ?? 0];
   if (type === undefined) throw new DecodeError("Entry", `type ${wire.type} is not known`);
   return {
     term: termFromWire(wire.term),
     index,
     type,
-    data: entryMemory.copy(wire.data ?? EMPTY_BYTES),
+    data: entryArena.copy(wire.data ?? EMPTY_BYTES),
     chain: wire.chain ?? 0,
   };
 }
@@ -377,7 +371,7 @@ function decodeAppendOutcome({
   throw new DecodeError("AppendResponse", "it has no outcome");
 }
 
-const ENTRY_TYPES: readonly Entry["type"][] = ["empty", "command", "configuration"];
+const ENTRY_TYPES_BY_WIRE_TYPE: readonly Entry["type"][] = ["empty", "command", "configuration"];
 
 const WIRE_ENTRY_TYPES: Readonly<Record<Entry["type"], quorate.raft.v1.EntryType>> = {
   empty: quorate.raft.v1.EntryType.EMPTY,

@@ -9,11 +9,11 @@ export interface SnapshotChunkRequest {
   readonly transfer: number;
   /** The number of the chunk, from 0. */
   readonly sequence: number;
-  /** Default: the whole chunk. */
+  /** The byte range of the chunk that is requested. Default: the whole chunk. */
   readonly part?: PartRange;
 }
 
-/** Rows of one column, ordered by key, with one value per key. */
+/** Rows of one RocksDB column family, ordered by key, with one value per key. */
 export interface ColumnRows {
   readonly column: string;
   readonly keys: readonly Uint8Array[];
@@ -23,7 +23,7 @@ export interface ColumnRows {
 /** The format of a snapshot's rows and chunks. A snapshot without a format number has format 1. */
 export const SNAPSHOT_FORMAT = 1;
 
-/** The expected result of all chunks of a snapshot. */
+/** The totals and the final state that the receiver must have after it has stored all chunks of a snapshot. */
 export interface SnapshotSummary {
   readonly rows: number;
   /** The total size of keys and values. */
@@ -37,11 +37,11 @@ export interface SnapshotSummary {
 export interface SnapshotChunk {
   readonly transfer: number;
   readonly sequence: number;
-  /** Encoded rows. `chain` is computed from them. */
+  /** The encoded rows, from which the hash `chain` is computed. */
   readonly rows: Uint8Array;
-  /** SHA-256 over the chain value of the previous chunk and `rows`. */
+  /** The chained hash: SHA-256 over the previous chunk's `chain` and this chunk's `rows`. */
   readonly chain: Uint8Array;
-  /** Only in the last chunk. */
+  /** The summary of the whole snapshot. Set only in the last chunk. */
   readonly summary: SnapshotSummary | undefined;
 }
 
@@ -86,9 +86,9 @@ export function decodeSnapshotRows(bytes: Uint8Array): ColumnRows[] {
 
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   const { summary, ...otherFields } = chunk;
-  const versioned = summary && { ...summary, format: SNAPSHOT_FORMAT };
+  const summaryWithFormat = summary && { ...summary, format: SNAPSHOT_FORMAT };
   return wire.SnapshotChunk.encode(
-    versioned === undefined ? otherFields : { ...otherFields, summary: versioned },
+    summaryWithFormat === undefined ? otherFields : { ...otherFields, summary: summaryWithFormat },
   ).finish();
 }
 
@@ -133,10 +133,7 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
   };
 }
 
-/**
- * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks
- * in the same order.
- */
+/** Computes the chained hash of a snapshot chunk from its rows and the previous chunk's hash. If sender and receiver get the same hash, they saw the same chunks in the same order. */
 export function chainChunk(previousHash: Uint8Array, rows: Uint8Array): Uint8Array {
   return createHash("sha256").update(previousHash).update(rows).digest();
 }
@@ -147,20 +144,16 @@ export type BackupRequest =
       readonly kind: "read";
       readonly transfer: number;
       readonly sequence: number;
-      /** Only changes after this revision; 0: everything. Used only in the request for the first chunk. */
+      /** Requests only the changes after this revision, or everything if it is 0. Used only in the request for the first chunk. */
       readonly since: number;
-      /** With `since`: only the leases that have changed after this entry. */
+      /** For an incremental backup (`since` above 0): requests only the leases that have changed after this log index. */
       readonly sinceIndex?: number | undefined;
-      /** Default: the whole chunk. */
+      /** The byte range of the chunk that is requested. Default: the whole chunk. */
       readonly part?: PartRange;
     }
   | { readonly kind: "close"; readonly transfer: number };
 
-/**
- * Encodes a request to a member. A member that can't serve it answers with {@link encodeSnapshotGone}. For
- * the first chunk, this means that the member has too many open transfers. For a later one, it means that the
- * transfer was closed.
- */
+/** Encodes a backup request to a member. A member that can't serve the request responds with {@link encodeSnapshotGone}. For the first chunk, that response means that the member has too many open transfers. For a later chunk, it means that the transfer was closed. */
 export function encodeBackupRequest(request: BackupRequest): Uint8Array {
   const { transfer } = request;
   if (request.kind === "close")
@@ -180,8 +173,8 @@ export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   const message = decodeMessage("BackupRequest", quorate.internal.v1.BackupRequest, bytes);
   const transfer = toSafeCounter(message.transfer, "transfer");
   if (message.close) return { kind: "close", transfer };
-  const since = toSafeCounter(message.sinceRevision, "since_revision");
+  const sinceRevision = toSafeCounter(message.sinceRevision, "since_revision");
   const sinceIndex = toSafeCounter(message.sinceIndex, "since_index");
-  const read = { transfer, sequence: message.sequence, since, ...(sinceIndex > 0 && { sinceIndex }) };
-  return { kind: "read", ...read, ...partRangeFromWire(message.part) };
+  const readFields = { transfer, sequence: message.sequence, since: sinceRevision, ...(sinceIndex > 0 && { sinceIndex }) };
+  return { kind: "read", ...readFields, ...partRangeFromWire(message.part) };
 }

@@ -21,15 +21,9 @@ export const BROKER_ROLES = ["node", "gateway", "fanout", "client", "admin", "ba
 /** The user whose permissions are computed. */
 export interface BrokerUser {
   readonly roles: readonly BrokerRole[];
-  /**
-   * The subject token of this user's inboxes. It is `undefined` for an anonymous user, all of whom share
-   * {@link ANONYMOUS_INBOX}.
-   */
+  /** The subject token that identifies this user's inboxes. `undefined` for an anonymous user; all anonymous users share {@link ANONYMOUS_INBOX}. */
   readonly user: string | undefined;
-  /**
-   * Nodes only: the member id as in subjects. `*`: any member, for a process with its own broker, where
-   * members need no separate users.
-   */
+  /** For the role "node" only: the member id, formatted as in subjects. `*` means any member. The wildcard is for a process with its own broker, where members need no separate broker users. */
   readonly member?: string;
   /**
    * For applications only: the key prefixes whose change events the user may subscribe to. Default: all
@@ -49,7 +43,7 @@ export interface SubscribePermission {
   readonly queue: QueueRule;
 }
 
-/** Allowed queue groups of a subscription: none, only this group, or any. */
+/** The queue groups that a subscription may use: none, only the named group, or any. */
 export type QueueRule = "none" | { readonly group: string } | "any";
 
 interface SubjectContext {
@@ -57,32 +51,29 @@ interface SubjectContext {
   readonly internal: string;
   /** Prefix of public subjects, which applications use too. */
   readonly api: string;
-  /** The member id, or `*` for any member. */
+  /** The user's own member id, or `*` for any member. */
   readonly self: string;
   readonly user: string | undefined;
   /** The event subjects that an application may subscribe to. */
   readonly events: readonly string[];
 }
 
-interface Grant {
+interface PermissionGrant {
   readonly roles: readonly BrokerRole[];
   readonly subject: string;
   /** The allowed queue groups of a subscription. `undefined` makes this a permission to publish. */
   readonly queue: QueueRule | undefined;
 }
 
-/**
- * The subjects that a broker substitutes for the reply subjects of requests that another account sends
- * through a service import.
- */
-const IMPORTED_REPLIES = "_R_.>";
+/** The pattern of the reply subjects of requests that arrive from another NATS account through a service import. The broker rewrites the reply subjects of such requests to this form. */
+const IMPORTED_REPLY_SUBJECTS = "_R_.>";
 
-const NODE_CLIENTS = ["gateway", "fanout"] as const;
-/** Users of the public API. {@link API_GROUPS} says which methods each may call. */
-const APPLICATIONS = ["client", "admin"] as const;
+const NODE_CLIENT_ROLES = ["gateway", "fanout"] as const;
+/** The roles that use the public API. {@link API_GROUPS} says which methods each role may call. */
+const APPLICATION_ROLES = ["client", "admin"] as const;
 
-/** The roles that may send each request to a node. `admin` and `backup` address single members. */
-const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = {
+/** For each operation of a raft node, the roles that may request it. The roles `admin` and `backup` send requests to individual members. */
+const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = {
   propose: ["gateway"],
   read: ["gateway"],
   lease: ["gateway"],
@@ -95,16 +86,13 @@ const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = 
   feed: ["fanout"],
   history: ["fanout"],
   seat: ["fanout"],
-  /** Gateways read it for etcd snapshots. */
+  /** Gateways use the backup operation to produce etcd snapshots. */
   backup: ["gateway", "backup"],
 };
 
-/**
- * The groups of public subjects. Operators (`admin`) may call every method. Clients may call all methods of
- * some groups, and of the others those that `OPERATIONS` opens to them.
- */
+/** For each service of the public API: the methods that the role `client` may call, and the role that serves the service. Operators (`admin`) may call every method. Clients may call all methods of some services. In other services, they may call only the methods that `OPERATIONS` marks as `isForClients`. */
 const API_GROUPS: Readonly<
-  Record<ApiService, { readonly client: readonly string[]; readonly servedBy: Server }>
+  Record<ApiService, { readonly client: readonly string[]; readonly servedBy: ServingRole }>
 > = {
   kv: { client: ["*"], servedBy: "gateway" },
   lease: { client: ["*"], servedBy: "gateway" },
@@ -124,13 +112,10 @@ function methodsForClients(service: ApiService): string[] {
   });
 }
 
-type Server = keyof typeof SERVICE_QUEUE;
+type ServingRole = keyof typeof SERVICE_QUEUE;
 
-/**
- * The permissions for each subject, by the method or field of {@link Subjects} that builds it. A new one
- * needs a row here, otherwise this does not compile. The specs compare the rows with the subjects.
- */
-const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly Grant[] } = {
+/** The permissions for each subject, keyed by the method or field of {@link Subjects} that builds the subject. A new subject needs a row here, or this table fails to compile. Unit tests compare the rows with the actual subjects. */
+const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly PermissionGrant[] } = {
   raft: ({ internal, self }) => [publish(["node"], `${internal}.raft.${self}.*`)],
   raftFromAny: ({ internal, self }) => [subscribe(["node"], `${internal}.raft.*.${self}`)],
   snapshot: ({ internal, self }) => [publish(["node"], `${internal}.snap.${self}.*`)],
@@ -143,16 +128,15 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node"], `${internal}.founding.*`),
     subscribe(["node"], `${internal}.founding.${self}`),
   ],
-  // An empty message is a query for the leader. The broker can't tell it from a message that names a leader,
-  // so all who may ask could also send a wrong name. That would cost a retry, but can't cause a wrong write.
+  // On this subject, an empty message asks who the leader is, and other messages announce the leader. The broker can't tell the two apart, so any role that may ask could also announce a wrong leader. A wrong announcement costs a retry, but can't cause a wrong write.
   leader: ({ internal }) => [
-    publish(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
-    subscribe(["node", ...NODE_CLIENTS, "backup"], `${internal}.leader`),
+    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
+    subscribe(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
   ],
   node: ({ internal, self }) =>
-    entriesOf(NODE_OPERATIONS).flatMap(([operation, senders]) => [
+    entriesOf(SENDER_ROLES_BY_NODE_OPERATION).flatMap(([operation, senderRoles]) => [
       subscribe(["node"], `${internal}.node.${self}.${operation}`),
-      publish(senders, `${internal}.node.*.${operation}`),
+      publish(senderRoles, `${internal}.node.*.${operation}`),
     ]),
   feed: ({ internal, self }) => [
     publish(["node"], `${internal}.feed.${self}`),
@@ -175,26 +159,26 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     subscribe(["gateway"], `${internal}.watch.to.*.*`),
   ],
   watchStream: ({ api }) => [
-    publish(APPLICATIONS, `${api}.watch.stream.*`),
+    publish(APPLICATION_ROLES, `${api}.watch.stream.*`),
     subscribe(["fanout"], `${api}.watch.stream.*`),
   ],
   api: ({ api }) =>
-    entriesOf(API_GROUPS).flatMap(([service, { client, servedBy: by }]) => [
+    entriesOf(API_GROUPS).flatMap(([service, { client, servedBy: servingRole }]) => [
       ...client.map((method) => publish(["client"], `${api}.${service}.${method}`)),
-      publish(["admin"], `${api}.${service}.${by === "fanout" ? "create" : "*"}`),
-      subscribe([by], `${api}.${service}.${by === "fanout" ? "create" : "*"}`, {
-        group: SERVICE_QUEUE[by],
+      publish(["admin"], `${api}.${service}.${servingRole === "fanout" ? "create" : "*"}`),
+      subscribe([servingRole], `${api}.${service}.${servingRole === "fanout" ? "create" : "*"}`, {
+        group: SERVICE_QUEUE[servingRole],
       }),
     ]),
   event: ({ api }) => [publish(["fanout"], `${api}.event.>`)],
-  anyEvent: ({ events }) => events.map((subject) => subscribe(APPLICATIONS, subject, "any")),
+  anyEvent: ({ events }) => events.map((subject) => subscribe(APPLICATION_ROLES, subject, "any")),
   agents: ({ internal }) => [
     publish(["backup"], `${internal}.agent.roll`),
     subscribe(["backup"], `${internal}.agent.roll`),
   ],
   tokenUses: ({ internal }) => [
-    publish(NODE_CLIENTS, `${internal}.tokens`),
-    subscribe(NODE_CLIENTS, `${internal}.tokens`),
+    publish(NODE_CLIENT_ROLES, `${internal}.tokens`),
+    subscribe(NODE_CLIENT_ROLES, `${internal}.tokens`),
   ],
   backupEvent: ({ api }) => [
     publish(["backup"], `${api}.backup.event.*`),
@@ -213,40 +197,39 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     subscribe(["node"], `${internal}.ext.peer.*.${self}.*`),
   ],
   nodeExtension: ({ internal, self }) => [
-    publish(["node", ...NODE_CLIENTS, "backup"], `${internal}.ext.node.*.*`),
+    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.ext.node.*.*`),
     subscribe(["node"], `${internal}.ext.node.${self}.*`),
   ],
   serviceExtension: ({ internal }) => [
-    publish(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
-    subscribe(["node", ...NODE_CLIENTS], `${internal}.ext.all.*`),
+    publish(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
+    subscribe(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
   ],
-  // The second last token tells the content: `r` for responses, `i` for feeds, `s` for the parts of a large
-  // request that was accepted.
+  // The second-to-last token of an inbox subject gives the kind of message: `r` for responses, `i` for event feeds, and `s` for the parts of a large request that was accepted.
   inbox: ({ api, user }) => [
     subscribe(
-      [...NODE_CLIENTS, ...APPLICATIONS, "backup"],
+      [...NODE_CLIENT_ROLES, ...APPLICATION_ROLES, "backup"],
       `${user === undefined ? ANONYMOUS_INBOX : `${api}.inbox.${user}`}.>`,
       "any",
     ),
-    publish(["node", ...NODE_CLIENTS, "backup"], `${api}.inbox.>`),
-    publish([...NODE_CLIENTS, "backup"], `${ANONYMOUS_INBOX}.>`),
-    publish([...NODE_CLIENTS, "backup"], IMPORTED_REPLIES),
-    publish(APPLICATIONS, `${api}.inbox.*.*.s.*`),
+    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${api}.inbox.>`),
+    publish([...NODE_CLIENT_ROLES, "backup"], `${ANONYMOUS_INBOX}.>`),
+    publish([...NODE_CLIENT_ROLES, "backup"], IMPORTED_REPLY_SUBJECTS),
+    publish(APPLICATION_ROLES, `${api}.inbox.*.*.s.*`),
   ],
   nodeInbox: ({ internal, user }) => [
     ...(user === undefined ? [] : [subscribe(["node"], `${internal}.inbox.${user}.>`)]),
     publish(["node"], `${internal}.inbox.>`),
-    publish([...NODE_CLIENTS, "admin", "backup"], `${internal}.inbox.*.*.s.*`),
+    publish([...NODE_CLIENT_ROLES, "admin", "backup"], `${internal}.inbox.*.*.s.*`),
   ],
 };
 
 /** Subjects of the NATS service API, which the `nats` package subscribes to for each service. */
-const DISCOVERY: readonly Grant[] = [
+const SERVICE_DISCOVERY_GRANTS: readonly PermissionGrant[] = [
   ...entriesOf(SERVICE_NAME).flatMap(([role, name]) =>
     ["PING", "INFO", "STATS"].flatMap((verb) =>
       [verb, `${verb}.${name}`, `${verb}.${name}.*`].flatMap((suffix) => [
         subscribe([role], `$SRV.${suffix}`),
-        publish(APPLICATIONS, `$SRV.${suffix}`),
+        publish(APPLICATION_ROLES, `$SRV.${suffix}`),
       ]),
     ),
   ),
@@ -264,18 +247,18 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
       subjects.anyEvent,
     ],
   };
-  const granted = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...DISCOVERY].filter(
+  const userGrants = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...SERVICE_DISCOVERY_GRANTS].filter(
     ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),
   );
-  const publishing = granted.flatMap(({ subject, queue }) => (queue === undefined ? [subject] : []));
-  const subscribing = new Map(
-    granted.flatMap(({ subject, queue }) =>
+  const publishSubjects = userGrants.flatMap(({ subject, queue }) => (queue === undefined ? [subject] : []));
+  const subscribePermissionsBySubject = new Map(
+    userGrants.flatMap(({ subject, queue }) =>
       queue === undefined ? [] : [[subject, { subject, queue }] as const],
     ),
   );
   return {
-    publish: [...new Set(publishing)].sort(),
-    subscribe: [...subscribing.values()].sort((a, b) => (a.subject < b.subject ? -1 : 1)),
+    publish: [...new Set(publishSubjects)].sort(),
+    subscribe: [...subscribePermissionsBySubject.values()].sort((a, b) => (a.subject < b.subject ? -1 : 1)),
   };
 }
 
@@ -290,16 +273,13 @@ export interface BrokerUserOptions {
   };
 }
 
-/**
- * Matches the subjects that clients choose: their inboxes, and events, whose subjects contain keys. A denial
- * there must not end a process. The probes still check inboxes.
- */
-const CHOSEN_BY_CLIENTS = new RegExp(
+/** Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. If the broker denies a publish to such a subject, the process must not exit. Permission probes still check the inboxes. */
+const CLIENT_CHOSEN_SUBJECT_PATTERN = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );
 
 export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser): BrokerUserOptions {
-  const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, brokerUser);
+  const { publish: publishSubjects, subscribe: subscribePermissions } = brokerPermissions(cluster, brokerUser);
   const subjects = new Subjects(cluster);
   let inboxPrefix: string = ANONYMOUS_INBOX;
   if (brokerUser.user !== undefined)
@@ -311,29 +291,25 @@ export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser):
     acceptsReply: (reply, subject) =>
       isAllowedReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
-      publish: publishing.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
-      subscribe: subscribing.map(({ subject }) => subject),
-      probes: probeSubjects(publishing),
+      publish: publishSubjects.filter((subject) => !CLIENT_CHOSEN_SUBJECT_PATTERN.test(subject)),
+      subscribe: subscribePermissions.map(({ subject }) => subject),
+      probes: probeSubjects(publishSubjects),
     },
   };
 }
 
-/**
- * Returns a subject for each pattern that matches it but has no subscribers: no member has id 0. Patterns
- * without wildcards are left out, because they name subjects in use. So are events, because their subscribers
- * use wildcards.
- */
+/** Returns harmless subjects for testing publish permissions. Each wildcard in a pattern is replaced by 0, which gives a subject without subscribers, because no member has the id 0. Patterns without wildcards are skipped, because they name subjects that are in use. Event subjects are skipped too, because their subscribers use wildcards. */
 function probeSubjects(patterns: readonly string[]): string[] {
   return patterns
     .filter((pattern) => /[*>]/.test(pattern) && !pattern.includes(".event."))
     .map((pattern) => pattern.replaceAll(/[*>]/g, "0"));
 }
 
-function publish(roles: readonly BrokerRole[], subject: string): Grant {
+function publish(roles: readonly BrokerRole[], subject: string): PermissionGrant {
   return { roles, subject, queue: undefined };
 }
 
-function subscribe(roles: readonly BrokerRole[], subject: string, queue: QueueRule = "none"): Grant {
+function subscribe(roles: readonly BrokerRole[], subject: string, queue: QueueRule = "none"): PermissionGrant {
   return { roles, subject, queue };
 }
 

@@ -19,142 +19,121 @@ export type NodeOperation =
  * hexadecimal, without leading zeros.
  */
 export class Subjects extends PublicSubjects {
-  /** Nodes announce the leader here. Other processes ask for it here. */
+  /** The subject on which raft nodes announce the leader, and on which other processes ask who the leader is. */
   readonly leader: string;
-  /** Gateways ask for a watch stream here. The fan-outs share the requests as a queue group. */
+  /** The subject on which gateways open watch streams. The fan-outs subscribe to it as a queue group. */
   readonly watchOpen: string;
-  /** Backup agents announce themselves to each other here. */
+  /** The subject on which backup agents announce themselves to each other. */
   readonly agents: string;
-  /** Gateways and fan-outs tell each other here which tokens are in use, and what counts against quotas. */
+  /** The subject on which gateways and fan-outs tell each other which auth tokens are in use, and what usage counts against quotas. */
   readonly tokenUses: string;
-  readonly #internal: string;
-  readonly #lastNode: Partial<Record<NodeOperation, { readonly member: bigint; readonly subject: string }>> =
+  readonly #internalPrefix: string;
+  readonly #lastNodeSubjectByOperation: Partial<Record<NodeOperation, { readonly member: bigint; readonly subject: string }>> =
     {};
 
   constructor(cluster: ClusterName) {
     super(cluster);
-    this.#internal = `q.${cluster}`;
-    this.leader = `${this.#internal}.leader`;
-    this.watchOpen = `${this.#internal}.watch.open`;
-    this.agents = `${this.#internal}.agent.roll`;
-    this.tokenUses = `${this.#internal}.tokens`;
+    this.#internalPrefix = `q.${cluster}`;
+    this.leader = `${this.#internalPrefix}.leader`;
+    this.watchOpen = `${this.#internalPrefix}.watch.open`;
+    this.agents = `${this.#internalPrefix}.agent.roll`;
+    this.tokenUses = `${this.#internalPrefix}.tokens`;
   }
 
-  /** Raft messages. Broker permissions allow only the member `from` to publish here. */
+  /** Returns the subject for Raft messages from one member to another. Broker permissions allow only the member `from` to publish to it. */
   raft(from: bigint, to: bigint): string {
-    return `${this.#internal}.raft.${hexId(from)}.${hexId(to)}`;
+    return `${this.#internalPrefix}.raft.${hexId(from)}.${hexId(to)}`;
   }
 
-  /** The subscription of `to` for messages from all its peers. */
+  /** Returns the wildcard subject with which the member `to` receives Raft messages from all its peers. */
   raftFromAny(to: bigint): string {
-    return `${this.#internal}.raft.*.${hexId(to)}`;
+    return `${this.#internalPrefix}.raft.*.${hexId(to)}`;
   }
 
   snapshot(from: bigint, to: bigint): string {
-    return `${this.#internal}.snap.${hexId(from)}.${hexId(to)}`;
+    return `${this.#internalPrefix}.snap.${hexId(from)}.${hexId(to)}`;
   }
 
   snapshotFromAny(to: bigint): string {
-    return `${this.#internal}.snap.*.${hexId(to)}`;
+    return `${this.#internalPrefix}.snap.*.${hexId(to)}`;
   }
 
   /** The subject on which a starting process checks whether another process already runs as `member`. */
   claim(member: bigint): string {
-    return `${this.#internal}.claim.${hexId(member)}`;
+    return `${this.#internalPrefix}.claim.${hexId(member)}`;
   }
 
-  /**
-   * The subject on which nodes ask `member` whether it has data, before they bootstrap the cluster. Requests
-   * about replacing members come here too.
-   */
+  /** Returns the subject on which other nodes ask `member` whether it already has data, before they bootstrap the cluster. Requests about replacing members use this subject too. */
   bootstrap(member: bigint): string {
-    return `${this.#internal}.founding.${hexId(member)}`;
+    return `${this.#internalPrefix}.founding.${hexId(member)}`;
   }
 
   node(member: bigint, operation: NodeOperation): string {
-    // Requests mostly go to the same subject again. The same string object is found in a map without being
-    // hashed again.
-    const last = this.#lastNode[operation];
-    if (last?.member === member) return last.subject;
-    const subject = `${this.#internal}.node.${hexId(member)}.${operation}`;
-    this.#lastNode[operation] = { member, subject };
+    // Most requests go to the same member as the previous request. Reusing the same string object lets later map lookups skip hashing the subject again.
+    const cached = this.#lastNodeSubjectByOperation[operation];
+    if (cached?.member === member) return cached.subject;
+    const subject = `${this.#internalPrefix}.node.${hexId(member)}.${operation}`;
+    this.#lastNodeSubjectByOperation[operation] = { member, subject };
     return subject;
   }
 
-  /** The events that `member` has applied. */
+  /** Returns the subject on which `member` publishes the events that it has applied, for the watch fan-outs. */
   feed(member: bigint): string {
-    return `${this.#internal}.feed.${hexId(member)}`;
+    return `${this.#internalPrefix}.feed.${hexId(member)}`;
   }
 
-  /** Gateways send the fan-out `source` messages about the streams that it serves. */
+  /** Returns the subject on which gateways send control messages to the fan-out `source`, about the watch streams that it serves. */
   watchControl(source: bigint): string {
-    return `${this.#internal}.watch.stream.${hexId(source)}`;
+    return `${this.#internalPrefix}.watch.stream.${hexId(source)}`;
   }
 
-  /**
-   * A gateway asks the fan-out `source` here for a watch stream. Permissions for
-   * {@link Subjects.watchControl} include this subject.
-   */
+  /** Returns the subject on which a gateway opens a watch stream at one specific fan-out, `source`. The permissions for {@link Subjects.watchControl} also cover this subject. */
   watchOpenAt(source: bigint): string {
-    return `${this.#internal}.watch.stream.open-${hexId(source)}`;
+    return `${this.#internalPrefix}.watch.stream.open-${hexId(source)}`;
   }
 
-  /** Deliveries to the streams of `gateway`. `stream` is one stream or `*` for all. */
+  /** Returns the subject for watch deliveries to `gateway`. `stream` names one watch stream, or is `*` for all streams. */
   watchDelivery(gateway: bigint, stream: string): string {
-    return `${this.#internal}.watch.to.${hexId(gateway)}.${stream}`;
+    return `${this.#internalPrefix}.watch.to.${hexId(gateway)}.${stream}`;
   }
 
-  /**
-   * Reserved for new kinds of messages from one member to another, so that they need no new permission in the
-   * brokers of users. As with Raft's messages, only `from` may publish here. `undefined` stands for any
-   * member, in a subscription.
-   */
+  /** Returns a subject that is reserved for future kinds of member-to-member messages, so that adding them requires no new permissions on users' brokers. As with Raft messages, only the member `from` may publish to it. In a subscription, `undefined` stands for any member. */
   peerExtension(from: bigint | undefined, to: bigint, name: string): string {
-    return `${this.#internal}.ext.peer.${from === undefined ? "*" : hexId(from)}.${hexId(to)}.${name}`;
+    return `${this.#internalPrefix}.ext.peer.${from === undefined ? "*" : hexId(from)}.${hexId(to)}.${name}`;
   }
 
-  /** Reserved in the same way, for new requests of any service to one member. */
+  /** Returns a subject that is reserved for future requests from any service to one member, so that adding them requires no new broker permissions. */
   nodeExtension(member: bigint, name: string): string {
-    return `${this.#internal}.ext.node.${hexId(member)}.${name}`;
+    return `${this.#internalPrefix}.ext.node.${hexId(member)}.${name}`;
   }
 
-  /** Reserved in the same way, for new messages among the members, gateways and fan-outs. */
+  /** Returns a subject that is reserved for future messages among members, gateways and fan-outs, so that adding them requires no new broker permissions. */
   serviceExtension(name: string): string {
-    return `${this.#internal}.ext.all.${name}`;
+    return `${this.#internalPrefix}.ext.all.${name}`;
   }
 
   /** The prefix of a raft-node's inboxes. Only members, and services that send them requests, may use it. */
   nodeInbox(user: string): string {
-    return `${this.#internal}.inbox.${user}`;
+    return `${this.#internalPrefix}.inbox.${user}`;
   }
 }
 
-/**
- * True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal
- * subject where only the responding process may publish, and so forge a message between members. So responses
- * go only to inboxes and to subjects outside the cluster.
- */
+/** True if a response may be sent to the subject `reply`. The requester chooses the reply subject. A malicious requester could name an internal subject to which only the responder may publish, and so forge a message between members. Therefore responses go only to inboxes, and to subjects outside the cluster's namespace. */
 export function isAllowedReplySubject(reply: string): boolean {
   return !/^(?:q|quorate)\.[^.]*\.(?!inbox\.)/.test(reply);
 }
 
-/** The beginning of the name of a service's inbox. */
+/** The prefix that marks an inbox name as belonging to one of Quorate's own services. */
 export const SERVICE_INBOX_TAG = "service-";
 
-/**
- * True for the inbox of a service. An application that had its response sent there would forge the response
- * of a member.
- */
+/** True if `subject` is the inbox of one of Quorate's own services. An application must not name such an inbox as its reply subject, because it could then forge a member's response. */
 export function isServiceInbox(subject: string): boolean {
-  return subject.includes(`.${SERVICE_INBOX_TAG}`) && SERVICE_INBOX.test(subject);
+  return subject.includes(`.${SERVICE_INBOX_TAG}`) && SERVICE_INBOX_PATTERN.test(subject);
 }
 
-const SERVICE_INBOX = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+\\.${SERVICE_INBOX_TAG}`);
+const SERVICE_INBOX_PATTERN = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+\\.${SERVICE_INBOX_TAG}`);
 
-/**
- * Returns the sender of a message on a subject of {@link Subjects.raft} or {@link Subjects.snapshot}.
- * Trustworthy, because the broker lets only this member publish there. `undefined` for any other subject.
- */
+/** Returns the sender's member id from a subject of {@link Subjects.raft} or {@link Subjects.snapshot}, or `undefined` for any other subject. The id can be trusted, because the broker lets only that member publish to the subject. */
 export function senderOf(subject: string): bigint | undefined {
   const [prefix, , group, from, to, ...extraTokens] = subject.split(".");
   if (prefix !== "q" || (group !== "raft" && group !== "snap") || to === undefined || extraTokens.length > 0)
@@ -178,10 +157,7 @@ export function hasOneReceiver(subject: string): boolean {
   return /^q\.[^.]+\.(?:raft|snap|node)\./.test(subject);
 }
 
-/**
- * True if the messages to this subject are about the watch streams of one gateway or one fan-out, which is
- * its only subscriber.
- */
+/** True if this subject carries watch-stream messages for one gateway or one fan-out. That process is the subject's only subscriber. */
 export function isWatchStream(subject: string): boolean {
   const [prefix, , group, kind] = subject.split(".");
   return prefix === "q" && group === "watch" && (kind === "to" || kind === "stream");

@@ -9,7 +9,7 @@ const announcementSchema = z.object({
   startedAt: z.number().int().nonnegative(),
 });
 
-/** The regular message by which an agent shows that it runs. `startedAt` is in milliseconds since 1970. */
+/** The periodic heartbeat by which a backup agent tells the other agents that it is running. `startedAt` is in milliseconds since 1970. */
 export type AgentAnnouncement = z.infer<typeof announcementSchema>;
 
 export interface AgentElectionOptions {
@@ -26,19 +26,17 @@ export interface AgentElectionDependencies {
 
 /** An agent counts as gone after this many intervals without an announcement. */
 const MISSED_INTERVALS_MAX = 3;
-/** Limits the memory that made-up announcements could take. */
+/** The maximum number of other agents that are tracked, which limits the memory that forged announcements could consume. */
 const AGENTS_MAX = 64;
 const ANNOUNCEMENT_BYTES_MAX = 1024;
 
 /**
- * Decides which agent of a cluster is active: the one that started first; of several in the same millisecond,
- * the one with the lowest id.
+ * Decides which backup agent of a cluster is the active one. The agent that started first wins, and the lowest id breaks a tie.
  *
- * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without
- * a quorum. Two agents may be active for a moment, which is harmless: their backups have different names.
+ * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without a quorum. Two agents may be active for a moment, which is harmless, because their backups have different names.
  */
 export class AgentElection {
-  readonly #others = new Map<string, { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }>();
+  readonly #otherAgentsById = new Map<string, { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }>();
   /** Time of the last connect to the broker. */
   #connectedAt: number;
   readonly #subscriptions: Subscription[] = [];
@@ -67,22 +65,22 @@ export class AgentElection {
     this.#timer?.cancel();
   }
 
-  /** "undecided": there is no connection, or it is too new to know of all other agents. */
+  /** This agent's role. It is "undecided" while the agent has no broker connection, or has not been connected long enough to have heard from all other agents. */
   get role(): "active" | "standby" | "undecided" {
     const { transport, clock } = this.dependencies;
     const { self, intervalMs } = this.options;
-    if (this.others.some((other) => !isBefore(self, other))) return "standby";
+    if (this.others.some((other) => !hasStartedBefore(self, other))) return "standby";
     const isConnected = transport.status === "connected";
     return isConnected && clock.now() - this.#connectedAt >= MISSED_INTERVALS_MAX * intervalMs
       ? "active"
       : "undecided";
   }
 
-  /** The other agents that run. */
+  /** The other backup agents that have announced themselves recently. */
   get others(): readonly AgentAnnouncement[] {
-    const deadline = this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
-    for (const [id, { lastSeenAt: at }] of this.#others) if (at < deadline) this.#others.delete(id);
-    return [...this.#others.values()].map(({ agent }) => agent);
+    const oldestLiveAnnouncementAt = this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
+    for (const [id, { lastSeenAt }] of this.#otherAgentsById) if (lastSeenAt < oldestLiveAnnouncementAt) this.#otherAgentsById.delete(id);
+    return [...this.#otherAgentsById.values()].map(({ agent }) => agent);
   }
 
   #announce(): void {
@@ -94,12 +92,12 @@ export class AgentElection {
   #receive(payload: Uint8Array): void {
     const agent = parseAnnouncement(payload);
     if (agent === undefined || agent.id === this.options.self.id) return;
-    if (this.#others.size >= AGENTS_MAX && !this.#others.has(agent.id)) return;
-    this.#others.set(agent.id, { agent, lastSeenAt: this.dependencies.clock.now() });
+    if (this.#otherAgentsById.size >= AGENTS_MAX && !this.#otherAgentsById.has(agent.id)) return;
+    this.#otherAgentsById.set(agent.id, { agent, lastSeenAt: this.dependencies.clock.now() });
   }
 }
 
-function isBefore(agent: AgentAnnouncement, other: AgentAnnouncement): boolean {
+function hasStartedBefore(agent: AgentAnnouncement, other: AgentAnnouncement): boolean {
   return agent.startedAt < other.startedAt || (agent.startedAt === other.startedAt && agent.id < other.id);
 }
 

@@ -1,10 +1,7 @@
 /**
- * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write
- * that no restorable backup has.
+ * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write that is in no restorable backup.
  *
- * The absence of errors is not enough. It takes a recent view of the cluster with a leader and all
- * acknowledged writes, and a recent listing that shows a complete chain of this cluster's history. Writes
- * carry no time, but an unsaved write came after the last such view whose revision that chain has.
+ * The absence of errors is not enough. Two pieces of evidence are needed. The first is a recent view of the cluster (a survey of the members' status) that shows a leader and all acknowledged writes. The second is a recent listing of the backup target that shows a complete backup chain for this cluster. Writes carry no timestamp. But any write that is not backed up came after the last view whose revision is in that chain.
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
@@ -17,57 +14,51 @@ export interface BackupEvidenceDependencies {
   readonly catalog: BackupCatalog;
   readonly clock: Clock;
   readonly wall: WallClock;
-  /** Why no recent listing of the target is known; `undefined` if one is. */
+  /** Returns why there is no recent listing of the backup target, or `undefined` if there is such a listing. */
   readonly listingFault: () => string | undefined;
-  /** Why the last backup couldn't be written. */
+  /** Returns why the last backup couldn't be written to the target, or `undefined` if it was written. */
   readonly targetFault: () => string | undefined;
 }
 
 type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
 
-/**
- * An agent that has seen no leader for so many milliseconds must assume that the cluster takes writes without
- * it.
- */
+/** If the backup agent has seen no leader for this long, it must assume that the cluster is accepting writes that the agent can't see. */
 const LEADER_UNSEEN_MS = 10_000;
-/** Five hours of views, at one a second. Beyond that they are thinned out. */
+/** The maximum number of recorded revision observations: five hours at one per second. Beyond this number, every second observation is dropped. */
 const OBSERVATIONS_MAX = 18_000;
 
 /** Tracks the evidence that the cluster is backed up. All times are monotonic. */
 export class BackupEvidence {
-  #begunAt: number;
+  #trackingStartedAt: number;
   #lastResponseAt = -Infinity;
   #leaderSeenAt = -Infinity;
-  /** The revisions seen in up-to-date views, oldest first. At most one of them is already in a backup. */
+  /** The revisions that up-to-date surveys of the cluster have shown, oldest first. At most one of these revisions is already in a backup. */
   #observations: { readonly at: number; readonly revision: number }[] = [];
-  /** The history to which the observations belong, and the furthest point to which it was ever restorable. */
+  /** The backup history (the backups of one cluster in the target) to which the observations belong. `reached` is the furthest position to which that history was ever restorable. */
   #history: { readonly id: string | undefined; reached: BackupPosition | undefined } | undefined;
-  #matchesHistory = false;
-  #knowsLeader = false;
+  #clusterMatchesBackupHistory = false;
+  #lastViewHadLeader = false;
 
   constructor(private readonly dependencies: BackupEvidenceDependencies) {
-    this.#begunAt = dependencies.clock.now();
+    this.#trackingStartedAt = dependencies.clock.now();
   }
 
-  /** Forgets the cluster, while another agent backs it up. */
+  /** Discards all observations of the cluster, for example while another agent is responsible for the backups. */
   reset(): void {
-    this.#begunAt = this.dependencies.clock.now();
+    this.#trackingStartedAt = this.dependencies.clock.now();
     this.#lastResponseAt = -Infinity;
     this.#leaderSeenAt = -Infinity;
     this.#observations = [];
     this.#history = undefined;
-    this.#matchesHistory = false;
+    this.#clusterMatchesBackupHistory = false;
   }
 
-  /** True if the last view with a leader may be of another history than the one that the catalog follows. */
+  /** True if the cluster, as last seen with a leader, may not be the cluster whose backups the catalog follows. */
   get isHistoryMismatch(): boolean {
-    return this.#leaderSeenAt > -Infinity && !this.#matchesHistory;
+    return this.#leaderSeenAt > -Infinity && !this.#clusterMatchesBackupHistory;
   }
 
-  /**
-   * True if a broken chain means that backups were lost: the history was once restorable, or has backups that
-   * aren't.
-   */
+  /** True if this cluster has had backups: it was once restorable, or the target contains backups of it. A broken backup chain then means that backups were lost. */
   get hadBackups(): boolean {
     return (
       this.#syncHistory().reached !== undefined ||
@@ -76,24 +67,24 @@ export class BackupEvidence {
   }
 
   /**
-   * Records a view of the cluster.
+   * Records a view of the cluster, which is the result of a survey of its members.
    *
-   * @param last The newest backup of the cluster's history before the view was taken.
+   * @param lastBackup The newest backup of this cluster from before the survey.
    */
-  observe(view: ClusterView, last: BackupRecord | undefined): void {
+  observe(view: ClusterView, lastBackup: BackupRecord | undefined): void {
     const { catalog, clock, listingFault } = this.dependencies;
-    const { running, newestRestorable } = catalog;
-    const at = clock.now();
-    this.#lastResponseAt = at;
-    this.#knowsLeader = view.hasLeader;
+    const { running: runningCluster, newestRestorable } = catalog;
+    const observedAt = clock.now();
+    this.#lastResponseAt = observedAt;
+    this.#lastViewHadLeader = view.hasLeader;
     if (!view.hasLeader || !view.isCurrent) return;
-    this.#leaderSeenAt = at;
+    this.#leaderSeenAt = observedAt;
     const history = this.#syncHistory();
     if (newestRestorable && !isBefore(newestRestorable, history.reached)) history.reached = newestRestorable;
-    this.#matchesHistory =
-      running !== undefined && isSameCluster(running.lineage, view.lineage) && !isBefore(view, last);
-    if (!this.#matchesHistory || listingFault() !== undefined) return;
-    this.#observations.push({ at, revision: view.revision });
+    this.#clusterMatchesBackupHistory =
+      runningCluster !== undefined && isSameCluster(runningCluster.lineage, view.lineage) && !isBefore(view, lastBackup);
+    if (!this.#clusterMatchesBackupHistory || listingFault() !== undefined) return;
+    this.#observations.push({ at: observedAt, revision: view.revision });
     this.#observations.splice(0, Math.max(0, this.#lastSavedIndex()));
     if (this.#observations.length > OBSERVATIONS_MAX)
       this.#observations = this.#observations.filter((_, index) => index % 2 === 0);
@@ -102,29 +93,26 @@ export class BackupEvidence {
   /** Why the cluster doesn't count as backed up, or `undefined` if it does. */
   get unconfirmedReason(): UnconfirmedReason | undefined {
     const { clock, listingFault, targetFault } = this.dependencies;
-    const since = clock.now() - LEADER_UNSEEN_MS;
-    if (this.#lastResponseAt <= since) return { reason: "no-member", text: "no member answers" };
-    if (this.#leaderSeenAt <= since) {
-      const text = this.#knowsLeader
+    const recentSince = clock.now() - LEADER_UNSEEN_MS;
+    if (this.#lastResponseAt <= recentSince) return { reason: "no-member", text: "no member answers" };
+    if (this.#leaderSeenAt <= recentSince) {
+      const text = this.#lastViewHadLeader
         ? "the members that answer lag, or are no quorum"
         : "no member that answers has a leader";
       return { reason: "no-leader", text };
     }
-    const fault = listingFault() ?? (this.#isSaved ? undefined : targetFault());
+    const fault = listingFault() ?? (this.#isLatestObservationBackedUp ? undefined : targetFault());
     if (fault !== undefined) return { reason: "target", text: fault };
-    const unbounded = this.isLagUnknown
+    const unknownLagReason = this.isLagUnknown
       ? "the last backup is from a member that was cut off, and lacks writes"
       : undefined;
-    const text = this.#matchesHistory
-      ? (this.chainFault ?? unbounded)
+    const text = this.#clusterMatchesBackupHistory
+      ? (this.chainFault ?? unknownLagReason)
       : "the cluster is not yet known to continue its backups";
     return text === undefined ? undefined : { reason: "chain", text };
   }
 
-  /**
-   * True if writes are unsaved that may be of any age, because the date of the last backup says nothing about
-   * its state.
-   */
+  /** True if some writes are not backed up and their age is unknown. This happens if the last backup came from a member without a leader, because the date of such a backup doesn't show how current its data are. */
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
     return (
@@ -132,13 +120,13 @@ export class BackupEvidence {
     );
   }
 
-  /** Says why the own history can't be restored as far as it was backed up; `undefined` if it can. */
+  /** Why this cluster's backups can't be restored up to the newest state that was backed up, or `undefined` if they can. */
   get chainFault(): string | undefined {
-    const { ownHistory: own, newestRestorable, problems } = this.dependencies.catalog;
-    const ends = [own?.ownBackups.at(-1), this.#syncHistory().reached];
-    if (newestRestorable && !ends.some((end) => isBefore(newestRestorable, end))) return undefined;
+    const { ownHistory, newestRestorable, problems } = this.dependencies.catalog;
+    const backedUpPositions = [ownHistory?.ownBackups.at(-1), this.#syncHistory().reached];
+    if (newestRestorable && !backedUpPositions.some((position) => isBefore(newestRestorable, position))) return undefined;
     const problem = problems.findLast(
-      ({ manifest }) => manifest !== undefined && own?.ownBackups.includes(manifest),
+      ({ manifest }) => manifest !== undefined && ownHistory?.ownBackups.includes(manifest),
     );
     if (problem !== undefined) return problem.error.message;
     return newestRestorable === undefined && this.#syncHistory().reached === undefined
@@ -153,30 +141,27 @@ export class BackupEvidence {
   get lagMs(): number | undefined {
     const { catalog, clock, wall } = this.dependencies;
     const now = clock.now();
-    if (this.#leaderSeenAt === -Infinity && now - this.#begunAt < LEADER_UNSEEN_MS) return undefined;
-    if (this.unconfirmedReason === undefined && this.#isSaved) return 0;
-    const ageMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
-    const savedAt = this.#observations[this.#lastSavedIndex()]?.at;
-    const firstAt = this.#observations[0]?.at ?? this.#begunAt;
-    return Math.max(1, Math.round(savedAt === undefined ? Math.max(ageMs, now - firstAt) : now - savedAt));
+    if (this.#leaderSeenAt === -Infinity && now - this.#trackingStartedAt < LEADER_UNSEEN_MS) return undefined;
+    if (this.unconfirmedReason === undefined && this.#isLatestObservationBackedUp) return 0;
+    const lastBackupAgeMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
+    const lastSavedObservationAt = this.#observations[this.#lastSavedIndex()]?.at;
+    const firstObservationAt = this.#observations[0]?.at ?? this.#trackingStartedAt;
+    return Math.max(1, Math.round(lastSavedObservationAt === undefined ? Math.max(lastBackupAgeMs, now - firstObservationAt) : now - lastSavedObservationAt));
   }
 
-  get #isSaved(): boolean {
-    const last = this.#lastSavedIndex();
-    return last >= 0 && last === this.#observations.length - 1;
+  get #isLatestObservationBackedUp(): boolean {
+    const lastSavedIndex = this.#lastSavedIndex();
+    return lastSavedIndex >= 0 && lastSavedIndex === this.#observations.length - 1;
   }
 
-  /** Returns the index of the last observation whose revision a restore would have, or -1. */
+  /** Returns the index of the last observation whose revision is contained in a restorable backup, or -1 if there is none. */
   #lastSavedIndex(): number {
-    const saved = this.dependencies.catalog.newestRestorable?.revision ?? 0;
+    const restorableRevision = this.dependencies.catalog.newestRestorable?.revision ?? 0;
     this.#syncHistory();
-    return this.#observations.findLastIndex(({ revision }) => revision <= saved);
+    return this.#observations.findLastIndex(({ revision }) => revision <= restorableRevision);
   }
 
-  /**
-   * Returns the state for the catalog's current history. It starts afresh when the history changes, because
-   * revisions of another history say nothing about this one.
-   */
+  /** Returns the tracking state for the catalog's current backup history (the backups of one cluster). The state is reset when the catalog switches to another history, because the revisions of different histories are not comparable. */
   #syncHistory(): { reached: BackupPosition | undefined } {
     const id = this.dependencies.catalog.ownHistory?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;

@@ -16,10 +16,7 @@ export interface BackupHealthDependencies {
   readonly failed: (text: string) => void;
 }
 
-/**
- * How long failures must last before they are reported. A request or a segment may fail once, for example
- * when a member restarts. Lasting failures are then reported each minute.
- */
+/** How long failures must persist before they are reported. A single request, or one segment of a continuous backup, may fail harmlessly, for example when a member restarts. Persistent failures are then reported once a minute. */
 export const FAILURE_GRACE_MS = 10_000;
 export const FAILURE_REPORT_INTERVAL_MS = 60_000;
 
@@ -28,18 +25,15 @@ export class BackupHealth {
   /** Time of the last backup, in milliseconds since 1970. */
   successAt: number | undefined;
   failure: { readonly at: number; readonly reason: string } | undefined;
-  /** Why the store can't be used, until it could be again. */
+  /** Why the backup store can't be used. Cleared once the store works again. */
   targetFault: string | undefined;
-  /** The last verification since the start. */
+  /** The time and the result of the last backup verification since this agent started. */
   verification: { readonly at: number; readonly hasPassed: boolean } | undefined;
-  /** Requests to the store that neither succeed nor end. The times are monotonic. */
-  #stall: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
+  /** Set while a request to the backup store is stuck, neither succeeding nor failing. The times are monotonic. */
+  #stalledStoreRequest: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
   /** Monotonic time of the last backup, or of the moment at which this agent became active. */
-  #lastGoodAt: number;
-  /**
-   * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is
-   * measured from here. Before that, the backup may be old only because the cluster has not changed.
-   */
+  #latenessMeasuredFrom: number;
+  /** The monotonic time of the newest backup that was already in the store when this agent started. Lateness is measured from this time only after a backup run has failed. Until then, the backup may be old simply because the cluster has not changed. */
   #existingBackupAt = Infinity;
   #isLateReported = false;
 
@@ -48,47 +42,46 @@ export class BackupHealth {
     private readonly lateAfterMs: number,
     private readonly dependencies: BackupHealthDependencies,
   ) {
-    this.#lastGoodAt = dependencies.clock.now();
+    this.#latenessMeasuredFrom = dependencies.clock.now();
   }
 
-  /** Says that backups are late, and why; `undefined` if they are not. */
+  /** A message that says that backups are late, and why, or `undefined` if they are not late. */
   get lateness(): string | undefined {
-    const lateMs = this.dependencies.clock.now() - this.#lastGoodAt;
-    if (lateMs <= this.lateAfterMs) return undefined;
-    const why = this.failure === undefined ? "" : `; last failure: ${this.failure.reason}`;
-    return `no backup for ${Math.floor(lateMs / 1000)} s${why}`;
+    const msSinceLastBackup = this.dependencies.clock.now() - this.#latenessMeasuredFrom;
+    if (msSinceLastBackup <= this.lateAfterMs) return undefined;
+    const failureSuffix = this.failure === undefined ? "" : `; last failure: ${this.failure.reason}`;
+    return `no backup for ${Math.floor(msSinceLastBackup / 1000)} s${failureSuffix}`;
   }
 
-  /** Says why the store can't be used now; `undefined` if nothing is known against it. */
+  /** Why the backup store can't be used now, or `undefined` if no problem is known. */
   get targetProblem(): string | undefined {
-    const stall = this.#stall;
-    const hasLasted = stall !== undefined && this.dependencies.clock.now() - stall.since >= FAILURE_GRACE_MS;
-    return hasLasted ? stall.reason : this.targetFault;
+    const stall = this.#stalledStoreRequest;
+    const hasStallOutlastedGrace = stall !== undefined && this.dependencies.clock.now() - stall.since >= FAILURE_GRACE_MS;
+    return hasStallOutlastedGrace ? stall.reason : this.targetFault;
   }
 
   /**
-   * Records whether a request to the store is stuck, and reports a stall that lasts. Called regularly. A
-   * store retries for a minute before it fails, and a share may hang for ever.
+   * Records whether a request to the backup store is stuck, and reports a failure if the stall persists. Called regularly. This check is needed because a store client retries for a minute before it fails, and a network share may hang forever.
    *
-   * @param reason Why a request is stuck; `undefined` if none is.
-   * @returns True if it has reported a failure.
+   * @param reason Why a request is stuck, or `undefined` if no request is stuck.
+   * @returns True if a failure was reported.
    */
   checkStall(reason: string | undefined): boolean {
     const now = this.dependencies.clock.now();
-    if (reason === undefined) this.#stall = undefined;
-    else this.#stall = { since: now, reportAt: now + FAILURE_GRACE_MS, ...this.#stall, reason };
-    if (this.#stall === undefined || now < this.#stall.reportAt) return false;
-    this.#stall.reportAt = now + FAILURE_REPORT_INTERVAL_MS;
+    if (reason === undefined) this.#stalledStoreRequest = undefined;
+    else this.#stalledStoreRequest = { since: now, reportAt: now + FAILURE_GRACE_MS, ...this.#stalledStoreRequest, reason };
+    if (this.#stalledStoreRequest === undefined || now < this.#stalledStoreRequest.reportAt) return false;
+    this.#stalledStoreRequest.reportAt = now + FAILURE_REPORT_INTERVAL_MS;
     this.fail("the target doesn't answer", new Error(reason));
     return true;
   }
 
   /** Resets the state, because another agent is responsible for the backups. */
   standBy(): void {
-    this.#stall = undefined;
+    this.#stalledStoreRequest = undefined;
     this.targetFault = undefined;
     this.#isLateReported = false;
-    this.#lastGoodAt = this.dependencies.clock.now();
+    this.#latenessMeasuredFrom = this.dependencies.clock.now();
   }
 
   /**
@@ -105,10 +98,10 @@ export class BackupHealth {
   /** Records that the backups have everything that the cluster had `agoMs` milliseconds ago. */
   recordSuccess(agoMs: number): void {
     const { clock, wall } = this.dependencies;
-    // Segments are still written while a full backup runs, so a later success may already be recorded.
-    if (clock.now() - agoMs >= this.#lastGoodAt || this.successAt === undefined)
+    // The segments of a continuous backup are still written while a full backup runs, so a later success may already be recorded.
+    if (clock.now() - agoMs >= this.#latenessMeasuredFrom || this.successAt === undefined)
       this.successAt = wall.wallNow() - Math.round(agoMs);
-    this.#lastGoodAt = Math.max(this.#lastGoodAt, clock.now() - agoMs);
+    this.#latenessMeasuredFrom = Math.max(this.#latenessMeasuredFrom, clock.now() - agoMs);
     this.#existingBackupAt = Infinity;
     this.#isLateReported = false;
   }
@@ -118,9 +111,9 @@ export class BackupHealth {
    *
    * @returns The error's message.
    */
-  reportMissedBackup(what: string, error: unknown, span?: Span): string {
-    this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#existingBackupAt);
-    return this.fail(what, error, span);
+  reportMissedBackup(failureSummary: string, error: unknown, span?: Span): string {
+    this.#latenessMeasuredFrom = Math.min(this.#latenessMeasuredFrom, this.#existingBackupAt);
+    return this.fail(failureSummary, error, span);
   }
 
   /**
@@ -128,19 +121,19 @@ export class BackupHealth {
    *
    * @returns The error's message.
    */
-  fail(what: string, error: unknown, span?: Span): string {
-    const { wall, logger, publish, signal, failed } = this.dependencies;
+  fail(failureSummary: string, error: unknown, span?: Span): string {
+    const { wall, logger, publish, signal, failed: reportToTimeline } = this.dependencies;
     const reason = messageOf(error);
     this.failure = { at: wall.wallNow(), reason };
     if (error instanceof BlobStoreError) this.targetFault = reason;
-    if (signal.aborted) logger.info(what, { reason });
-    else logger.error(what, { reason, traceparent: span?.context });
-    publish("failed", { what, reason });
-    if (!signal.aborted) failed(`${what}: ${reason}`);
+    if (signal.aborted) logger.info(failureSummary, { reason });
+    else logger.error(failureSummary, { reason, traceparent: span?.context });
+    publish("failed", { what: failureSummary, reason });
+    if (!signal.aborted) reportToTimeline(`${failureSummary}: ${reason}`);
     return reason;
   }
 
-  /** Reports once that backups are late, until there is a new one. */
+  /** Reports that backups are late, if they are. The report is not repeated until a new backup has been made. */
   reportLateness(): void {
     const { logger, publish } = this.dependencies;
     const { lateness } = this;

@@ -23,12 +23,9 @@ export interface BackupRetentionDependencies {
   readonly metrics: () => AgentMetrics;
 }
 
-const SWEEP_MS = 60 * 60 * 1000;
+const SWEEP_INTERVAL_MS = 60 * 60 * 1000;
 
-/**
- * Removes the backups that the retention policy drops, and the data of unfinished ones. A failure costs only
- * space.
- */
+/** Removes the backups that have expired under the retention policy, and the leftover data of unfinished backups. If a removal fails, the only cost is storage space. */
 export class BackupRetention {
   #sweptAt = -Infinity;
 
@@ -37,24 +34,23 @@ export class BackupRetention {
     private readonly dependencies: BackupRetentionDependencies,
   ) {}
 
-  /** The backups that the policy drops, oldest first. Empty while the cluster's history is unknown. */
+  /** The backups that have expired under the retention policy, oldest first. Empty while it is unknown which backups belong to the running cluster. */
   get expired(): readonly BackupRecord[] {
     const { catalog, wall } = this.dependencies;
-    const { running, ownHistory: own } = catalog;
-    return running && own ? planExpiry(catalog, own, this.policy, wall.wallNow()) : [];
+    const { running: runningCluster, ownHistory } = catalog;
+    return runningCluster && ownHistory ? planExpiry(catalog, ownHistory, this.policy, wall.wallNow()) : [];
   }
 
-  async remove(progress: () => void, trace?: TraceContext): Promise<void> {
+  async remove(onProgress: () => void, trace?: TraceContext): Promise<void> {
     const { catalog, monitor, logger, tracer, metrics } = this.dependencies;
     try {
-      // Another program may have made an incremental backup on one that is about to be removed, or a kept one
-      // may be lost.
+      // The target is listed again before anything is removed. Another program may have made an incremental backup on top of an expired backup, or a backup that the policy keeps may have been lost.
       if (this.expired.length > 0) await monitor.list();
       for (const backup of this.expired.toReversed()) {
         const span = tracer.startRequest("backup-agent remove", trace, undefined, { kind: "internal" });
         span?.setAttribute("backup.id", backup.id);
         await inSpan(span, () => catalog.remove(backup));
-        progress();
+        onProgress();
         metrics().removed.value += 1;
         logger.info("removed a backup that the retention rules no longer keep", { id: backup.id });
       }
@@ -64,17 +60,14 @@ export class BackupRetention {
     await this.sweep();
   }
 
-  /**
-   * Deletes the data of unfinished backups, at most once an hour. Many bucket policies don't allow this, and
-   * backups work without it.
-   */
+  /** Deletes the leftover data of unfinished backups, at most once an hour. A failure is only logged: many bucket policies forbid this cleanup, and backups work without it. */
   async sweep(): Promise<void> {
     const { repository, clock, wall, logger } = this.dependencies;
-    if (clock.now() - this.#sweptAt < SWEEP_MS) return;
+    if (clock.now() - this.#sweptAt < SWEEP_INTERVAL_MS) return;
     this.#sweptAt = clock.now();
     try {
-      const swept = await repository.sweep(wall.wallNow());
-      if (swept > 0) logger.info("deleted data of unfinished backups", { count: swept });
+      const sweptCount = await repository.sweep(wall.wallNow());
+      if (sweptCount > 0) logger.info("deleted data of unfinished backups", { count: sweptCount });
     } catch (error) {
       logger.warn("data of unfinished backups could not be deleted", { reason: messageOf(error) });
     }

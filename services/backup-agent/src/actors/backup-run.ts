@@ -31,11 +31,7 @@ import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./str
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /**
-   * Set if the agent has backed up another cluster before, from which this one doesn't descend. A member that
-   * starts on an empty disk creates such a cluster, and a restore would choose its backup. So it is not
-   * backed up while its revision is below that of all backups of the other cluster.
-   */
+  /** Set if the agent has previously backed up another cluster, and the current cluster doesn't descend from it. Such a cluster arises when a member starts on an empty disk, and a restore would then choose the new cluster's backup. So the current cluster is not backed up while its revision is lower than that of every backup of the other cluster. */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -50,14 +46,14 @@ export interface BackupRunDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Set with continuous backup: see `ContinuousBackup.prepareStreamChoice`. */
+  /** Set only if continuous backup is enabled. See `ContinuousBackup.prepareStreamChoice`. */
   readonly prepareStreamChoice?: (() => ChooseStream) | undefined;
 }
 
-/** Returns the id of the stream to which a full backup belongs. */
+/** Returns the id of the continuous backup stream (a sequence of small incremental backups) to which a new full backup belongs. */
 type ChooseStream = (view: ClusterView, reading: MemberStateReader, branch: Branch) => string;
 
-/** Without `isCurrent`, the cluster may have acknowledged writes that the backups lack. */
+/** The result of a backup run. If `isCurrent` is false, the cluster may have acknowledged writes that the backups lack. */
 export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
   (
     | { readonly kind: "made"; readonly manifest: Manifest }
@@ -65,38 +61,23 @@ export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
     | { readonly kind: "nothing-new"; readonly since: BackupRecord }
   );
 
-/** Largest number of attempts, each with another member. */
+/** The maximum number of attempts to make one backup. Each attempt reads from another member. */
 const ATTEMPTS_MAX = 3;
-/**
- * The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a
- * leader. When the wait for a leader ends, a quorum loss is assumed. During a quorum loss, each backup waits
- * that long.
- */
+/** The maximum waits of a backup run, in milliseconds. `member` is the wait for a member that has all acknowledged writes and is not busy. `leader` is the wait for a leader, after which a quorum loss is assumed. During a quorum loss, every backup waits for this time. */
 const WAIT_MS = { member: 60_000, leader: 10_000 };
 const WAIT_STEP_MS = 500;
-/**
- * Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the
- * time that a restore takes.
- */
-const CHAIN_MAX = 600;
-/**
- * An incremental backup has the member's hash only up to this size of the store, because the member reads all
- * of it for that.
- */
-const HASHED_BYTES_MAX = 4 * 1024 * 1024;
+/** The maximum number of incremental backups on top of one full backup: about two days, at one every five minutes. The limit bounds the duration of a restore. */
+const INCREMENTAL_CHAIN_LENGTH_MAX = 600;
+/** An incremental backup records the member's state hash only if the store is at most this large, because the member must read its whole store to compute the hash. */
+const HASHED_STORE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The cluster that answers lacks data of the backups, and may have begun by accident. */
+/** The running cluster lacks data that the existing backups contain. The cluster may have been created by accident. */
 class OtherClusterError extends Error {
   override readonly name = "OtherClusterError";
   readonly code = "backup-other-cluster";
 }
 
-/**
- * Makes one backup: reads a member's state and writes it to the store. If a member fails, it starts again
- * with another one. If an incremental backup is not possible, it makes a full one. It waits for a member with
- * all acknowledged writes. If none comes, it stores what is left, because that matters most during a quorum
- * loss.
- */
+/** Makes one backup: reads a member's state and writes it to the backup store. If the member fails, the run starts again with another member. If an incremental backup is not possible, the run makes a full backup. The run waits for a member that has all acknowledged writes. If no such member appears, the run backs up the state that is available, because a backup matters most during a quorum loss. */
 export class BackupRun {
   constructor(
     private readonly options: BackupRunOptions,
@@ -114,42 +95,42 @@ export class BackupRun {
     const { catalog, source, guard, writer, clock, logger } = this.dependencies;
     const { signal, trace } = control;
     if (!catalog.isLoaded) await catalog.refresh();
-    const begunAt = clock.now();
+    const runStartedAt = clock.now();
     let isFullWanted = requestedKind === "full";
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(begunAt, control);
+        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(runStartedAt, control);
         const { isCurrent } = view;
         const { branch } = catalog.ownHistory!;
         const { newestRestorable } = catalog;
         if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
-        this.#refuseReplacement(view);
-        const last = isFullWanted ? undefined : await this.#parentFor(view, backupsBeforeView);
-        const needed = last === undefined ? "full" : await this.#neededKindAfter(last, view, trace);
-        if (last !== undefined && needed === undefined)
-          return { kind: "nothing-new", since: last, isCurrent };
-        const parent = needed === "incremental" ? last : undefined;
+        this.#refuseUnrelatedCluster(view);
+        const lastBackup = isFullWanted ? undefined : await this.#findParentBackup(view, backupsBeforeView);
+        const neededKind = lastBackup === undefined ? "full" : await this.#neededKindAfter(lastBackup, view, trace);
+        if (lastBackup !== undefined && neededKind === undefined)
+          return { kind: "nothing-new", since: lastBackup, isCurrent };
+        const parent = neededKind === "incremental" ? lastBackup : undefined;
         if (parent === undefined) {
-          // A full backup would make a target that was emptied since the last listing look intact.
+          // The target is listed and checked again first. If it was emptied since the last listing, a new full backup would hide that loss.
           await catalog.refresh();
           guard.check(view);
           checkEncryption(this.options, catalog);
         }
-        using reading = await this.#traced("open", trace, () =>
+        using stateReader = await this.#traced("open", trace, () =>
           source.open(view, parent, parent?.stream && parent.appliedIndex, control.bytesPerSecond),
         );
-        const usable = parent === undefined || reading.compactRevision <= parent.revision;
-        if (!usable) {
-          this.#makeFullInstead("what changed has been compacted");
+        const areChangesAvailable = parent === undefined || stateReader.compactRevision <= parent.revision;
+        if (!areChangesAvailable) {
+          this.#logFallbackToFullBackup("what changed has been compacted");
           isFullWanted = true;
-          continue; // the open view has only the changes
+          continue; // the open reader has only the changes, so a full backup needs a new reader
         }
         const manifest = await writer.write(
           view,
-          reading,
-          writeOptionsFor(reading, parent, branch, () => chooseStream?.(view, reading, branch)),
+          stateReader,
+          buildWriteOptions(stateReader, parent, branch, () => chooseStream?.(view, stateReader, branch)),
           control,
         );
         catalog.add(manifest);
@@ -157,7 +138,7 @@ export class BackupRun {
         return { kind: "made", manifest, isCurrent };
       } catch (error) {
         if (!(error instanceof SourceError)) throw error;
-        if (error.kind === "busy" && clock.now() - begunAt < WAIT_MS.member) {
+        if (error.kind === "busy" && clock.now() - runStartedAt < WAIT_MS.member) {
           await this.#wait(control);
           continue;
         }
@@ -172,13 +153,12 @@ export class BackupRun {
   }
 
   /**
-   * Surveys the cluster until a member has applied all writes that were acknowledged at the beginning, or the
-   * time is up.
+   * Surveys the cluster's members until one of them has applied all writes that were acknowledged when the run began, or until the wait times out.
    *
-   * @returns `backupsBeforeView` has the backups from before the view.
+   * @returns The last survey's result (`view`), and the backups that existed before that survey.
    */
   async #awaitUpToDateView(
-    begunAt: number,
+    runStartedAt: number,
     control: RunControl,
   ): Promise<{
     view: ClusterView;
@@ -186,20 +166,19 @@ export class BackupRun {
     chooseStream: ChooseStream | undefined;
   }> {
     const { catalog, tracker, clock } = this.dependencies;
-    // Under load, followers never catch up with the index of the same survey. A member that replays its log
-    // may know earlier voters.
+    // The target is the acknowledged index of the first survey, because under load the followers never catch up with the index of the current survey. A target is kept for each voter set, because a member that is replaying its log may report an earlier voter set.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
       const backupsBeforeView = new Set(catalog.backups);
       const chooseStream = this.dependencies.prepareStreamChoice?.();
       const view = await this.#traced("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
-      const voters = [clusterId, ...votersOf(newestVoterSets(statuses))].join();
+      const voterSetKey = [clusterId, ...votersOf(newestVoterSets(statuses))].join();
       const isCurrent =
         view.isCurrent ||
         (acknowledgedIndex !== undefined &&
-          appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
-      if (isCurrent || clock.now() - begunAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
+          appliedIndex >= targetIndexByVoters.getOrInsert(voterSetKey, acknowledgedIndex));
+      if (isCurrent || clock.now() - runStartedAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
         return { view: { ...view, isCurrent }, backupsBeforeView, chooseStream };
       await this.#wait(control);
     }
@@ -219,90 +198,88 @@ export class BackupRun {
    *
    * @throws {OtherClusterError}
    */
-  #refuseReplacement({ clusterId, revision }: ClusterView): void {
-    const backups = this.dependencies.catalog.histories.flatMap(({ ownBackups: made }) => made);
-    const last = backups.at(-1);
-    // A cluster that was restored or forced is no older than the oldest backup.
-    const isOlder = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
-    if (this.options.isUnrelated === true && last !== undefined && isOlder)
+  #refuseUnrelatedCluster({ clusterId, revision }: ClusterView): void {
+    const backups = this.dependencies.catalog.histories.flatMap(({ ownBackups }) => ownBackups);
+    const lastBackup = backups.at(-1);
+    // A cluster that was restored from a backup, or created with force-new-cluster, has a revision at least as high as the oldest backup.
+    const isBehindAllBackups = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
+    if (this.options.isUnrelated === true && lastBackup !== undefined && isBehindAllBackups)
       throw new OtherClusterError(
-        `Cluster ${hexId(clusterId)} is at revision ${revision}, but the last backup has revision ${last.revision} of cluster ` +
-          `${hexId(last.clusterId)}. A member may have started without its data. If the new cluster is meant to stay, make its first ` +
+        `Cluster ${hexId(clusterId)} is at revision ${revision}, but the last backup has revision ${lastBackup.revision} of cluster ` +
+          `${hexId(lastBackup.clusterId)}. A member may have started without its data. If the new cluster is meant to stay, make its first ` +
           "backup with `quorate backup now --target`, and restart this agent.",
       );
   }
 
   /**
-   * Returns the newest backup if an incremental one can continue it.
+   * Returns the newest backup if an incremental backup can be made on top of it, or `undefined` if a full backup is needed.
    *
-   * @param backupsBeforeView The backups from before `view`.
+   * @param backupsBeforeView The backups that existed before the survey `view` was taken.
    */
-  async #parentFor(
+  async #findParentBackup(
     view: ClusterView,
     backupsBeforeView: ReadonlySet<BackupRecord>,
   ): Promise<BackupRecord | undefined> {
     const { catalog } = this.dependencies;
-    // A segment that was written meanwhile would make the cluster seem older than its backups.
+    // Continuous-backup segments that were written after the survey are skipped. They would make the cluster seem older than its backups.
     let parent = catalog.backups.findLast(
       (backup) => backup.stream === undefined || backupsBeforeView.has(backup),
     );
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
-      // Another program has removed or corrupted it.
+      // Another program has removed or corrupted the parent backup.
       catalog.forget(parent);
       await catalog.refresh();
       parent = catalog.backups.at(-1);
     }
-    if (parent === undefined) return this.#makeFullInstead("this history has no backup yet");
+    if (parent === undefined) return this.#logFallbackToFullBackup("this history has no backup yet");
     if (view.revision < parent.revision)
-      return this.#makeFullInstead("the cluster's revision is older than the last backup");
+      return this.#logFallbackToFullBackup("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
-      return this.#makeFullInstead("the last backup has another encryption key");
-    // Without its digest, a rollback since that backup would go unseen, and the chain would join two
-    // histories.
+      return this.#logFallbackToFullBackup("the last backup has another encryption key");
+    // Without the parent's end digest, a rollback of the cluster since that backup would go unnoticed, and the backup chain would mix two diverged histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
-      return this.#makeFullInstead("the lineage of the last backup is lost");
+      return this.#logFallbackToFullBackup("the lineage of the last backup is lost");
     if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
-      return this.#makeFullInstead(KEPT_IN_PLACE_REASON);
-    const link = chainLinksById(catalog.backups).get(parent.id);
-    if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
-    const isLong = parent.stream
+      return this.#logFallbackToFullBackup(KEPT_IN_PLACE_REASON);
+    const parentChainLink = chainLinksById(catalog.backups).get(parent.id);
+    if (parentChainLink === undefined) return this.#logFallbackToFullBackup("a backup that the last one continues is missing");
+    const isChainTooLong = parent.stream
       ? hasOutgrownBase(requireChain(catalog.backups, parent.id).chain)
-      : link.length > CHAIN_MAX;
-    if (isLong) return this.#makeFullInstead("the last full backup has too many incremental ones");
+      : parentChainLink.length > INCREMENTAL_CHAIN_LENGTH_MAX;
+    if (isChainTooLong) return this.#logFallbackToFullBackup("the last full backup has too many incremental ones");
     return parent;
   }
 
   /**
-   * Finds out which backup the cluster needs after `last`. Users, leases and more change without a new
-   * revision, and the applied index also rises with elections. So the rows themselves are compared.
+   * Determines which kind of backup the cluster needs after `lastBackup`. Users, leases and other metadata change without a new revision, and the applied index also rises with mere elections. So neither number is conclusive, and the stored rows are compared.
    *
    * @returns `undefined` if nothing has changed.
    */
   async #neededKindAfter(
-    last: BackupRecord,
+    lastBackup: BackupRecord,
     view: ClusterView,
     trace: TraceContext | undefined,
   ): Promise<BackupKind | undefined> {
-    if (view.revision > last.revision) return "incremental";
-    if (view.appliedIndex === last.appliedIndex) return undefined;
-    // A segment doesn't have all leases, so it can't be compared.
-    if (last.stream !== undefined && view.appliedIndex > last.appliedIndex) return "incremental";
-    const stored = await this.#digestOf(last);
-    if (stored === undefined) {
-      this.#makeFullInstead("the last backup is corrupt");
+    if (view.revision > lastBackup.revision) return "incremental";
+    if (view.appliedIndex === lastBackup.appliedIndex) return undefined;
+    // A segment of a continuous backup doesn't contain all leases, so its rows can't be compared with the member's.
+    if (lastBackup.stream !== undefined && view.appliedIndex > lastBackup.appliedIndex) return "incremental";
+    const backupDigest = await this.#computeBackupDigest(lastBackup);
+    if (backupDigest === undefined) {
+      this.#logFallbackToFullBackup("the last backup is corrupt");
       return "full";
     }
-    using reading = await this.#traced("open", trace, () => this.dependencies.source.open(view, last));
-    if (reading.revision > last.revision) return "incremental";
-    const digest = await this.#traced("transfer", trace, () => reading.digest());
-    if (digest === stored) return undefined;
-    if (view.appliedIndex > last.appliedIndex) return "incremental";
-    this.#makeFullInstead("the cluster's log is shorter than at the last backup");
+    using stateReader = await this.#traced("open", trace, () => this.dependencies.source.open(view, lastBackup));
+    if (stateReader.revision > lastBackup.revision) return "incremental";
+    const memberDigest = await this.#traced("transfer", trace, () => stateReader.digest());
+    if (memberDigest === backupDigest) return undefined;
+    if (view.appliedIndex > lastBackup.appliedIndex) return "incremental";
+    this.#logFallbackToFullBackup("the cluster's log is shorter than at the last backup");
     return "full";
   }
 
-  /** @returns `undefined` if the backup is corrupt. */
-  async #digestOf(backup: BackupRecord): Promise<string | undefined> {
+  /** Computes the digest of the state in a backup. Returns `undefined` if the backup is corrupt or unreadable. */
+  async #computeBackupDigest(backup: BackupRecord): Promise<string | undefined> {
     try {
       return await stateDigest(this.dependencies.repository.read(backup));
     } catch (error) {
@@ -311,8 +288,8 @@ export class BackupRun {
     }
   }
 
-  #makeFullInstead(because: string): undefined {
-    this.dependencies.logger.info("making a full backup in place of an incremental one", { because });
+  #logFallbackToFullBackup(reason: string): undefined {
+    this.dependencies.logger.info("making a full backup in place of an incremental one", { because: reason });
     return undefined;
   }
 }
@@ -325,18 +302,18 @@ export function toBackupNotice(outcome: BackupOutcome): BackupNotice {
     : { kind: "nothing-new", since: summarizeBackup(outcome.since), ...leaderFlag };
 }
 
-function writeOptionsFor(
+function buildWriteOptions(
   { storedBytes }: MemberStateReader,
   parent: BackupRecord | undefined,
   branch: Branch,
-  streamOfFull: () => string | undefined,
+  chooseStreamForFullBackup: () => string | undefined,
 ): BackupWriteOptions {
-  if (parent === undefined) return { since: undefined, stream: streamOfFull(), branch, isHashed: true };
+  if (parent === undefined) return { since: undefined, stream: chooseStreamForFullBackup(), branch, isHashed: true };
   return {
     since: parent,
     parent,
     stream: parent.stream?.id,
     branch,
-    isHashed: storedBytes <= HASHED_BYTES_MAX,
+    isHashed: storedBytes <= HASHED_STORE_BYTES_MAX,
   };
 }

@@ -32,7 +32,7 @@ export interface BackupSchedulerOptions {
 export interface BackupSchedulerDependencies {
   readonly run: BackupRun;
   readonly verification: Verification;
-  /** `undefined` without continuous backup. */
+  /** The continuous backup, or `undefined` if it is disabled. */
   readonly continuous: ContinuousBackup | undefined;
   readonly merger: SegmentMerger;
   readonly monitor: TargetMonitor;
@@ -60,71 +60,62 @@ export interface BackupSchedulerDependencies {
 /** A backup that a client requested. */
 export interface BackupRequest {
   readonly kind: BackupKind;
-  /** Sends the client the progress, and at last the result. */
+  /** Sends progress updates, and finally the result, to the client. */
   readonly notify: (notice: BackupNotice) => void;
-  /** The trace context of the client, whose sampling decision holds. */
+  /** The client's trace context. The client's sampling decision is respected. */
   readonly trace?: TraceContext | undefined;
-  /** The read rate. The default is that of scheduled backups. */
+  /** The rate limit for reading from the member. Default: the rate of scheduled backups. */
   readonly bytesPerSecond?: number | undefined;
-  /** The backup is made even if the target has lost the earlier ones. */
+  /** If true, the backup is made even if the target has lost earlier backups. */
   readonly acceptsLoss?: boolean;
 }
 
-/** Largest number of requests that wait for the running backup. Further ones are refused. */
-const REQUESTS_MAX = 8;
-const WAITING: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
-/**
- * Time for the current run to end when the agent stops, in milliseconds. A store that hangs may not hold up
- * the end.
- */
+/** The maximum number of backup requests that may wait for the running backup. Further requests are refused. */
+const QUEUED_REQUESTS_MAX = 8;
+const WAITING_NOTICE: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
+/** How long a stopping agent waits for the current run to end, in milliseconds. A hanging backup store must not block the shutdown. */
 const STOP_TIMEOUT_MS = 3000;
 /** Time between two notices to clients that wait, in milliseconds. */
 const WAITING_NOTICE_INTERVAL_MS = 30_000;
-/**
- * The shortest time between two repairs of a chain, and between two attempts to make room in a failing
- * target, in milliseconds.
- */
+/** The minimum interval between two unscheduled runs of the same kind, in milliseconds. Such a run either repairs a broken backup chain, or removes old backups to free space in a failing target. */
 const EXTRA_RUN_INTERVAL_MS = 60_000;
 
 type RunKind = DueRun | "opening" | "remove";
 
-/**
- * Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes
- * old backups.
- */
+/** Runs the active agent's backups one at a time, both scheduled and requested backups. After each backup, the scheduler removes expired backups. */
 export class BackupScheduler {
-  /** Replaces the encryption key before the next run. One run must write and verify with one key. */
+  /** The encryption key that takes effect before the next run. The key can't change during a run, because a run must write and verify with the same key. */
   nextKey: BackupKey | undefined;
-  readonly #requests: BackupRequest[] = [];
-  #running: RunKind | undefined;
-  #work: Promise<void> = Promise.resolve();
-  #isOpen = false;
-  #openAt = -Infinity;
-  #extraRunAt = { repair: -Infinity, remove: -Infinity };
-  #progressAt = 0;
-  #waitingNoticeAt = 0;
+  readonly #queuedRequests: BackupRequest[] = [];
+  #currentRunKind: RunKind | undefined;
+  #currentRunPromise: Promise<void> = Promise.resolve();
+  #isTargetListed = false;
+  #nextListingAttemptAt = -Infinity;
+  #lastExtraRunAt = { repair: -Infinity, remove: -Infinity };
+  #lastProgressAt = 0;
+  #lastWaitingNoticeAt = 0;
 
   constructor(
     private readonly options: BackupSchedulerOptions,
     private readonly dependencies: BackupSchedulerDependencies,
   ) {}
 
-  /** True if segments may be written: the backups in the store are known, and no key change is pending. */
+  /** True if the continuous backup may write segments: the backups in the store have been listed, none is known to be lost, and no change of the encryption key is due. */
   get isOpen(): boolean {
     return (
-      this.#isOpen &&
+      this.#isTargetListed &&
       this.dependencies.guard.loss === undefined &&
-      !(this.#hasNewKey && this.#running === undefined)
+      !(this.#hasNewKey && this.#currentRunKind === undefined)
     );
   }
 
   get running(): string | undefined {
-    return this.#running;
+    return this.#currentRunKind;
   }
 
   /** Time since the last progress of the current run, in milliseconds. */
   get msSinceProgress(): number {
-    return this.#running === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
+    return this.#currentRunKind === undefined ? 0 : this.dependencies.clock.now() - this.#lastProgressAt;
   }
 
   get last(): BackupRecord | undefined {
@@ -138,70 +129,66 @@ export class BackupScheduler {
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
     const { health, monitor, guard, evidence, retention, abort, clock } = this.dependencies;
-    if (guard.loss !== undefined) this.#isOpen = false;
+    if (guard.loss !== undefined) this.#isTargetListed = false;
     health.reportLateness();
     if (this.isOpen) monitor.tick(evidence.isHistoryMismatch);
-    if (this.#running !== undefined) return this.#notifyWaiting();
+    if (this.#currentRunKind !== undefined) return this.#notifyWaiting();
     if (abort.signal.aborted || !this.#changeKey()) return;
-    if (!this.#isOpen) {
-      if (clock.now() < this.#openAt) return;
-      return this.#begin("opening", () => this.#open());
+    if (!this.#isTargetListed) {
+      if (clock.now() < this.#nextListingAttemptAt) return;
+      return this.#startRun("opening", () => this.#loadExistingBackups());
     }
-    const request = this.#requests.shift();
-    if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request, true));
-    // A full target accepts no backup, and old backups are normally removed only after a new one. So they are
-    // removed here.
+    const request = this.#queuedRequests.shift();
+    if (request !== undefined) return this.#startRun(request.kind, () => this.#backUp(request, true));
+    // A target that is out of space accepts no backup, but expired backups are normally removed only after a new backup. To break this deadlock, they are removed here.
     if (
       health.targetFault !== undefined &&
       this.#tryReserveExtraRun("remove") &&
       retention.expired.length > 0
     )
-      return this.#begin("remove", () => this.#removeOld());
+      return this.#startRun("remove", () => this.#removeExpiredBackups());
     const run = this.#nextRun();
-    if (run === "verify") this.#begin(run, () => this.#verify());
-    else if (run !== undefined) this.#begin(run, () => this.#backUp({ kind: run, notify: () => undefined }));
+    if (run === "verify") this.#startRun(run, () => this.#verify());
+    else if (run !== undefined) this.#startRun(run, () => this.#backUp({ kind: run, notify: () => undefined }));
   }
 
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
   tickStandby(): void {
-    this.#isOpen = false;
+    this.#isTargetListed = false;
     this.dependencies.health.standBy();
     this.dependencies.monitor.standBy();
     this.dependencies.timestamps.clear();
-    for (const { notify } of this.#requests.splice(0))
+    for (const { notify } of this.#queuedRequests.splice(0))
       notify({ kind: "failed", reason: "another agent took over" });
   }
 
-  /**
-   * Called instead of `tick` while it is unknown which agent is active. Another one may make backups
-   * meanwhile.
-   */
+  /** Called instead of `tick` while it is unknown which agent is active. Another agent may be making backups meanwhile. */
   tickUndecided(): void {
     this.dependencies.health.reportLateness();
   }
 
   request(request: BackupRequest): void {
-    if (this.#requests.length >= REQUESTS_MAX)
+    if (this.#queuedRequests.length >= QUEUED_REQUESTS_MAX)
       return request.notify({ kind: "failed", reason: "too many wait for a backup already" });
-    const permit = request.acceptsLoss === true ? this.dependencies.guard.permitLoss() : undefined;
+    const lossPermit = request.acceptsLoss === true ? this.dependencies.guard.permitLoss() : undefined;
     const notify = (notice: BackupNotice): void => {
-      if (notice.kind !== "progress") permit?.[Symbol.dispose]();
+      if (notice.kind !== "progress") lossPermit?.[Symbol.dispose]();
       request.notify(notice);
     };
-    this.#requests.push({ ...request, notify });
-    this.#openAt = -Infinity;
-    request.notify(WAITING);
+    this.#queuedRequests.push({ ...request, notify });
+    this.#nextListingAttemptAt = -Infinity;
+    request.notify(WAITING_NOTICE);
     this.tick();
   }
 
-  /** Aborts the current run, and waits for its end for three seconds. No further one starts. */
+  /** Aborts the current run, and waits up to three seconds for it to end. No further run starts. */
   async stop(): Promise<void> {
     const { abort, continuous, merger } = this.dependencies;
     abort.abort();
-    for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason: "the agent stops" });
+    for (const { notify } of this.#queuedRequests.splice(0)) notify({ kind: "failed", reason: "the agent stops" });
     await new Promise<void>((resolve) => {
       const timer = this.dependencies.clock.setTimer(STOP_TIMEOUT_MS, resolve);
-      void Promise.all([this.#work, continuous?.work, merger.work]).finally(() => {
+      void Promise.all([this.#currentRunPromise, continuous?.work, merger.work]).finally(() => {
         timer.cancel();
         resolve();
       });
@@ -209,43 +196,40 @@ export class BackupScheduler {
   }
 
   #nextRun(): DueRun | undefined {
-    const { continuous, monitor, dueRuns: due, wall, logger } = this.dependencies;
-    const allowsExtraRun = continuous !== undefined || due.allowsExtra(wall.wallNow());
-    const reason =
+    const { continuous, monitor, dueRuns, wall, logger } = this.dependencies;
+    const allowsExtraRun = continuous !== undefined || dueRuns.allowsExtra(wall.wallNow());
+    const fullBackupReason =
       allowsExtraRun && monitor.takeNewerForeignCluster()
         ? "another cluster has begun backups in the target"
         : continuous?.takeFullBackupReason();
-    if (reason !== undefined) {
-      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because: reason });
+    if (fullBackupReason !== undefined) {
+      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because: fullBackupReason });
       return "full";
     }
-    const run = due.due(wall.wallNow());
+    const run = dueRuns.due(wall.wallNow());
     if (continuous === undefined) return run === "full" || !allowsExtraRun ? run : (this.#repairRun() ?? run);
     if (run !== "full" || !continuous.endsWithFull) return run;
-    due.recordSuccess(run, wall.wallNow());
+    dueRuns.recordSuccess(run, wall.wallNow());
     return undefined;
   }
 
-  /**
-   * Returns an extra run if the newest backups can't be restored. An incremental backup becomes a full one if
-   * it has nothing to continue.
-   */
+  /** Returns an unscheduled run if the newest backups can't be restored. The run is requested as incremental, and falls back to a full backup if there is no intact backup to build on. */
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
-    const fault = catalog.running && evidence.chainFault;
-    if ((fault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair"))
+    const chainFault = catalog.running && evidence.chainFault;
+    if ((chainFault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair"))
       return undefined;
-    if (fault !== undefined && evidence.hadBackups) {
+    if (chainFault !== undefined && evidence.hadBackups) {
       metrics().runs.failed.value += 1;
-      health.fail("the newest backups can't be restored", new Error(fault));
+      health.fail("the newest backups can't be restored", new Error(chainFault));
     }
     return "incremental";
   }
 
   #tryReserveExtraRun(kind: "repair" | "remove"): boolean {
     const now = this.dependencies.clock.now();
-    if (now - this.#extraRunAt[kind] < EXTRA_RUN_INTERVAL_MS) return false;
-    this.#extraRunAt[kind] = now;
+    if (now - this.#lastExtraRunAt[kind] < EXTRA_RUN_INTERVAL_MS) return false;
+    this.#lastExtraRunAt[kind] = now;
     return true;
   }
 
@@ -256,50 +240,45 @@ export class BackupScheduler {
   }
 
   /**
-   * Switches to a new encryption key, if there is one. The store is then listed again, as after a start with
-   * this key file. Backups with a former key are not continued, and are removed only if the key file still
-   * has that key.
+   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the agent had started with the new key file. No incremental backup builds on a backup with a former key. Such a backup is removed only if the key file still contains its key.
    *
-   * @returns False while a segment or a merge still uses the old key.
+   * @returns False while a continuous-backup segment or a merge of segments still uses the old key.
    */
   #changeKey(): boolean {
     const { repository, catalog, continuous, merger, monitor, logger } = this.dependencies;
     if (this.nextKey === undefined || !this.#hasNewKey) return true;
     if ((continuous?.work ?? merger.work ?? monitor.work) !== undefined) return false;
-    const lost = repository.key?.ids.filter((id) => this.nextKey?.findById(id) === undefined) ?? [];
+    const lostKeyIds = repository.key?.ids.filter((id) => this.nextKey?.findById(id) === undefined) ?? [];
     const logFields = { oldKeyId: repository.key?.id, keyId: this.nextKey.id };
-    if (lost.length === 0) logger.info("the key file has changed", logFields);
+    if (lostKeyIds.length === 0) logger.info("the key file has changed", logFields);
     else
       logger.warn(
         "the encryption key was replaced, and the key file lacks a former key. Add it as a further line: earlier backups need it",
-        { ...logFields, lost },
+        { ...logFields, lost: lostKeyIds },
       );
     repository.key = this.nextKey;
     catalog.forgetAll();
     this.dependencies.evidence.reset();
-    this.#isOpen = false;
+    this.#isTargetListed = false;
     return true;
   }
 
-  /**
-   * Tells waiting clients that their request is still queued. They give up if they hear nothing, and the
-   * current run may take hours.
-   */
+  /** Tells waiting clients that their backup request is still queued. A client gives up if it gets no message for a while, and the current run may take hours. */
   #notifyWaiting(): void {
     const now = this.dependencies.clock.now();
-    if (now - this.#waitingNoticeAt < WAITING_NOTICE_INTERVAL_MS) return;
-    this.#waitingNoticeAt = now;
-    for (const { notify } of this.#requests) notify(WAITING);
+    if (now - this.#lastWaitingNoticeAt < WAITING_NOTICE_INTERVAL_MS) return;
+    this.#lastWaitingNoticeAt = now;
+    for (const { notify } of this.#queuedRequests) notify(WAITING_NOTICE);
   }
 
-  #begin(run: RunKind, work: () => Promise<void>): void {
-    this.#running = run;
-    this.#progressAt = this.dependencies.clock.now();
-    this.#work = work().finally(() => (this.#running = undefined));
+  #startRun(run: RunKind, work: () => Promise<void>): void {
+    this.#currentRunKind = run;
+    this.#lastProgressAt = this.dependencies.clock.now();
+    this.#currentRunPromise = work().finally(() => (this.#currentRunKind = undefined));
   }
 
-  /** Lists the backups in the store. They show which runs were missed. */
-  async #open(): Promise<void> {
+  /** Lists the backups in the store, and derives from their dates which scheduled runs were missed. */
+  async #loadExistingBackups(): Promise<void> {
     const {
       catalog,
       continuous,
@@ -309,33 +288,33 @@ export class BackupScheduler {
       clock,
       wall,
       logger,
-      dueRuns: due,
+      dueRuns,
     } = this.dependencies;
     try {
       await monitor.listAndTrack();
       await retention.sweep();
       await continuous?.continueLastStream();
       const now = wall.wallNow();
-      const { last } = this;
-      if (last !== undefined) {
-        if (last.createdAt > now)
+      const { last: lastBackup } = this;
+      if (lastBackup !== undefined) {
+        if (lastBackup.createdAt > now)
           logger.warn("the last backup is dated in the future: the clock was ahead, or is behind now", {
-            id: last.id,
+            id: lastBackup.id,
           });
-        health.recordExistingBackup(last.createdAt);
+        health.recordExistingBackup(lastBackup.createdAt);
       }
-      due.setLastRunTimes(
+      dueRuns.setLastRunTimes(
         catalog.backups.findLast(({ kind }) => kind === "full")?.createdAt ?? 0,
-        last?.createdAt ?? 0,
+        lastBackup?.createdAt ?? 0,
         now,
       );
-      this.#isOpen = true;
+      this.#isTargetListed = true;
       health.targetFault = undefined;
-      logger.info("makes the backups now", { backups: this.count, newest: last?.id });
+      logger.info("makes the backups now", { backups: this.count, newest: lastBackup?.id });
     } catch (error) {
-      this.#openAt = clock.now() + this.options.retryMs;
+      this.#nextListingAttemptAt = clock.now() + this.options.retryMs;
       const reason = health.fail("the backups cannot be listed", error);
-      for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason });
+      for (const { notify } of this.#queuedRequests.splice(0)) notify({ kind: "failed", reason });
     }
   }
 
@@ -343,7 +322,7 @@ export class BackupScheduler {
     const {
       run,
       monitor,
-      dueRuns: due,
+      dueRuns,
       timestamps,
       health,
       abort,
@@ -359,22 +338,22 @@ export class BackupScheduler {
     const span = this.#startTrace("backup", trace);
     span?.setAttribute("backup.kind", kind);
     try {
-      const progress = (step: RepositoryProgress): void => {
-        this.#progressAt = clock.now();
+      const reportProgress = (step: RepositoryProgress): void => {
+        this.#lastProgressAt = clock.now();
         notify({ kind: "progress", ...step });
       };
-      // The client relies on the response at once, so the last listing is too old.
+      // A client that has requested a backup relies on the result at once. So the target is listed again instead of trusting the last listing.
       if (isRequested) await monitor.list();
       const outcome = await run.run(kind, {
         signal: abort.signal,
-        progress,
+        progress: reportProgress,
         trace: span?.context,
         bytesPerSecond,
       });
       span?.setAttribute("backup.outcome", outcome.kind);
       if (outcome.isCurrent) health.recordSuccess(clock.now() - startedAt);
       health.targetFault = undefined;
-      due.recordSuccess(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
+      dueRuns.recordSuccess(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
       if (outcome.kind === "nothing-new") {
         metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
@@ -395,38 +374,38 @@ export class BackupScheduler {
       notify(toBackupNotice(outcome));
     } catch (error) {
       span?.fail(error);
-      due.recordFailure(kind, wallStartedAt);
+      dueRuns.recordFailure(kind, wallStartedAt);
       metrics().runs.failed.value += 1;
       notify({ kind: "failed", reason: health.reportMissedBackup(`the ${kind} backup failed`, error, span) });
       return;
     } finally {
       span?.end();
     }
-    await this.#removeOld(trace);
+    await this.#removeExpiredBackups(trace);
   }
 
-  #removeOld(trace?: TraceContext): Promise<void> {
+  #removeExpiredBackups(trace?: TraceContext): Promise<void> {
     const { retention, clock } = this.dependencies;
-    return retention.remove(() => (this.#progressAt = clock.now()), trace);
+    return retention.remove(() => (this.#lastProgressAt = clock.now()), trace);
   }
 
   async #verify(): Promise<void> {
-    const { verification, health, dueRuns: due, clock, wall, logger, metrics, publish } = this.dependencies;
+    const { verification, health, dueRuns, clock, wall, logger, metrics, publish } = this.dependencies;
     const now = wall.wallNow();
-    const progress = (): void => void (this.#progressAt = clock.now());
+    const recordProgress = (): void => void (this.#lastProgressAt = clock.now());
     const span = this.#startTrace("verify");
     try {
-      const newest = this.last;
-      if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
-      const { isComplete, ...result } = await verification.run(newest, progress);
-      if (isComplete) due.recordSuccess("verify", now);
-      if (newest !== undefined) health.verification = { at: wall.wallNow(), hasPassed: true };
+      const newestBackup = this.last;
+      if (newestBackup !== undefined) span?.setAttribute("backup.id", newestBackup.id);
+      const { isComplete, ...result } = await verification.run(newestBackup, recordProgress);
+      if (isComplete) dueRuns.recordSuccess("verify", now);
+      if (newestBackup !== undefined) health.verification = { at: wall.wallNow(), hasPassed: true };
       metrics().verifications.passed.value += 1;
       logger.info("verified", { ...result, traceparent: span?.context });
       publish("verified", { ...result });
     } catch (error) {
       span?.fail(error);
-      due.recordFailure("verify", now);
+      dueRuns.recordFailure("verify", now);
       health.verification = { at: wall.wallNow(), hasPassed: false };
       metrics().verifications.failed.value += 1;
       health.fail("the verification failed", error, span);

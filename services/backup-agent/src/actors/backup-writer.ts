@@ -27,17 +27,17 @@ export interface BackupWriterDependencies {
   readonly timestampsUpTo: (revision: number) => readonly RevisionTimestamp[];
 }
 
-/** How a new backup is written: what it continues, and to which stream and branch it belongs. */
+/** Says how a new backup is written: which backup it builds on, and to which continuous-backup stream and branch of the cluster's history it belongs. */
 export interface BackupWriteOptions {
-  /** The end of the backup that this one continues. `undefined` for a full backup. */
+  /** The position at which the previous backup ends, from which this incremental backup continues. `undefined` for a full backup. */
   readonly since: Pick<BackupRecord, "revision" | "appliedIndex" | "keyCount"> | undefined;
-  /** Its parent, unless it is in a stream. */
+  /** The backup that the new backup builds on. Not used if the new backup is part of a continuous-backup stream. */
   readonly parent?: BackupRecord | undefined;
   readonly stream: string | undefined;
   readonly branch: Branch;
-  /** Whether the member hashes its whole state for it. */
+  /** Whether the member computes a hash of its whole state for this backup. */
   readonly isHashed: boolean;
-  /** Set for a segment, whose delay is the RPO. It is not read back now, but when it is merged. */
+  /** Set for a segment of a continuous backup, whose write latency determines the RPO. The segment is not read back for verification now, but later, when segments are merged. */
   readonly isUrgent?: boolean;
 }
 
@@ -47,14 +47,11 @@ export interface RunControl {
   readonly progress: (progress: RepositoryProgress) => void;
   /** The parent of the spans for calls to the cluster. */
   readonly trace?: TraceContext | undefined;
-  /** The rate that the user has asked for. */
+  /** The read rate limit that the user has requested. */
   readonly bytesPerSecond?: number | undefined;
 }
 
-/**
- * A segment's own time is a timestamp already, so it leaves out the timestamps within this many milliseconds
- * of it.
- */
+/** The creation time of a continuous-backup segment already dates its last revision. So revision timestamps within this many milliseconds of the creation time are not stored in the segment. */
 const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
@@ -81,36 +78,36 @@ export class BackupWriter {
    */
   async write(
     view: ClusterView,
-    reading: MemberStateReader,
+    stateReader: MemberStateReader,
     options: BackupWriteOptions,
     { signal, progress, trace }: RunControl,
   ): Promise<Manifest> {
-    const { repository, source, tracer, timestampsUpTo: marksUpTo } = this.dependencies;
+    const { repository, source, tracer, timestampsUpTo } = this.dependencies;
     const { since } = options;
     if (
       since &&
-      (reading.revision < since.revision ||
-        (reading.revision === since.revision && reading.appliedIndex <= since.appliedIndex))
+      (stateReader.revision < since.revision ||
+        (stateReader.revision === since.revision && stateReader.appliedIndex <= since.appliedIndex))
     )
       throw new SourceError("lost", "The member is not as far as the last backup");
-    const head = this.#buildHead(view, reading, options);
+    const head = this.#buildHead(view, stateReader, options);
     // The hash is requested now, because the revision may be compacted later.
-    const hash = options.isHashed
+    const pendingHash = options.isHashed
       ? inSpan(tracer.startSpan("backup-agent hash", trace), () =>
-          source.hashKv(reading.member, reading.revision),
+          source.hashKv(stateReader.member, stateReader.revision),
         )
       : undefined;
-    const end = async () => {
-      const { keys, ...total } = reading.total;
-      const timestamps = marksUpTo(total.revision);
+    const buildEndRecord = async () => {
+      const { keys, ...totals } = stateReader.total;
+      const timestamps = timestampsUpTo(totals.revision);
       const keysBefore = since?.keyCount;
       const keysAfterChanges = keysBefore === undefined ? undefined : Math.max(0, keysBefore + keys);
       return {
-        ...total,
+        ...totals,
         keys: since === undefined ? keys : 0,
         keyCount: since === undefined ? keys : keysAfterChanges,
-        compactRevision: reading.compactRevision,
-        hashKv: hash && (await this.#awaitHash(hash)),
+        compactRevision: stateReader.compactRevision,
+        hashKv: pendingHash && (await this.#awaitHash(pendingHash)),
         marks: head.stream
           ? timestamps.filter(({ time }) => Math.abs(head.createdAt - time) > REDUNDANT_TIMESTAMP_MS)
           : timestamps,
@@ -120,20 +117,20 @@ export class BackupWriter {
     const progressUnlessAborted = (step: RepositoryProgress): void => {
       if (signal.aborted) throw new BackupAbortedError();
       if (step.phase === "write") writtenBytes = step.bytes;
-      // Nobody knows the size of an incremental backup before its end.
-      const [done, total] =
+      // The size of an incremental backup is unknown until it is finished, so its write phase reports no percentage.
+      const [doneBytes, totalBytes] =
         step.phase === "verify"
           ? [step.bytes, writtenBytes]
-          : [reading.bytesRead, since ? 0 : reading.storedBytes];
-      progress(total === 0 ? step : { ...step, share: Math.min(1, done / total) });
+          : [stateReader.bytesRead, since ? 0 : stateReader.storedBytes];
+      progress(totalBytes === 0 ? step : { ...step, share: Math.min(1, doneBytes / totalBytes) });
     };
     try {
-      const chunks = unlessAborted(reading.chunks(), signal);
+      const chunks = unlessAborted(stateReader.chunks(), signal);
       return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
         repository.write(
           { ...head, isUrgent: options.isUrgent === true },
           chunks,
-          end,
+          buildEndRecord,
           progressUnlessAborted,
         ),
       );
@@ -145,14 +142,14 @@ export class BackupWriter {
 
   #buildHead(
     view: ClusterView,
-    reading: MemberStateReader,
+    stateReader: MemberStateReader,
     { since, parent, stream, branch }: BackupWriteOptions,
   ): BackupHead {
-    const { wall, randomIdSuffix: drawName } = this.dependencies;
+    const { wall, randomIdSuffix } = this.dependencies;
     const kind = since === undefined ? "full" : "incremental";
     const createdAt = wall.wallNow();
     return {
-      id: backupId(kind, createdAt, reading.revision, drawName()),
+      id: backupId(kind, createdAt, stateReader.revision, randomIdSuffix()),
       kind,
       cluster: this.cluster,
       version: QUORATE_VERSION,
@@ -165,7 +162,7 @@ export class BackupWriter {
       ...(!view.isCurrent && { isLeaderless: true }),
       starts: view.starts,
       branch: { ...branch, since: branch.since === Infinity ? createdAt : branch.since },
-      memberId: reading.member,
+      memberId: stateReader.member,
       members: view.members.map(({ id, name, role }) => ({ id, name, learner: isLearnerRole(role) })),
       sinceRevision: since?.revision ?? 0,
     };
@@ -173,21 +170,18 @@ export class BackupWriter {
 
   async #awaitHash(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
     const { source, logger } = this.dependencies;
-    const received = await source.awaitHash(hash);
-    if (received === undefined)
+    const memberHash = await source.awaitHash(hash);
+    if (memberHash === undefined)
       logger.warn(
         "the member sent no HashKV in time, so a state restored from this backup can't be compared with the member's",
       );
-    return received;
+    return memberHash;
   }
 
-  /**
-   * Removes the data of the failed backup. If that fails, a later sweep does it: data without a manifest
-   * don't count as a backup.
-   */
+  /** Removes the data of a failed backup. If the removal fails, a later cleanup deletes the data. Until then they do no harm, because data without a manifest don't count as a backup. */
   async #discard(head: BackupHead): Promise<void> {
     const { repository, logger } = this.dependencies;
-    // An unreachable target fails one segment each second, which would flood the log.
+    // While the target is unreachable, a continuous backup fails to write one segment every second. Warnings for these would flood the log.
     const level = head.stream && head.kind === "incremental" ? "debug" : "warn";
     await repository
       .remove(head)
@@ -198,7 +192,7 @@ export class BackupWriter {
 }
 
 /**
- * Passes chunks on.
+ * Yields the chunks unchanged, until `signal` aborts.
  *
  * @throws {BackupAbortedError} `signal` was aborted.
  */

@@ -1,10 +1,7 @@
 /**
- * Continuous backup: stores the changes of each second as a segment of a stream (see `stream.ts` of
- * libs/backup).
+ * Continuous backup: stores each second's changes as a small incremental backup, called a segment. Consecutive segments form a stream (see `stream.ts` of libs/backup).
  *
- * It runs beside the scheduler, because a full backup or a verification takes minutes, and the segments must
- * not wait for those. It keeps no changes in memory: the member's history is its buffer, and after a slow or
- * failed write the next segment is simply larger.
+ * The continuous backup runs alongside the scheduler, because a full backup or a verification takes minutes, and segments must not wait that long. No changes are kept in memory. The member's revision history serves as the buffer, so after a slow or failed write, the next segment is simply larger.
  */
 import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
@@ -33,47 +30,41 @@ export interface ContinuousBackupDependencies {
   readonly metrics: () => AgentMetrics;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  /** Says why the newest backups can't be restored. */
+  /** Returns why the newest backups can't be restored, or `undefined` if they can. */
   readonly chainFault: () => string | undefined;
   /** Returns 16 random hex digits. */
   readonly randomStreamId: () => string;
 }
 
-/** The end of the stream that is being written. */
+/** The position up to which the current continuous-backup stream has been written. */
 interface ActiveStreamEnd extends StreamEnd {
-  /** Filled in later, like `metaDigest`, because a stream begins before its full backup has been read. */
+  /** The digest of the state at this position. Like `metaDigest`, it is filled in later, because a stream begins before its first full backup has been read. */
   endDigest?: string | undefined;
   /** A digest of users, roles, members and other metadata. `undefined` until it is known. */
   metaDigest?: string;
-  /** Up to this log index nothing has changed that needs a segment. An election, for example, doesn't. */
+  /** Up to this log index, nothing has changed that needs a new backup segment. For example, an election adds a log entry but needs no segment. */
   checkedIndex: number;
-  /** The net number of keys added since the full backup with which this agent began the stream. */
+  /** The net number of keys added since the full backup with which this agent began the continuous-backup stream. */
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
-/**
- * The backoff between consecutive full backups. A client that often compacts all history breaks each new
- * stream, so the wait doubles each time.
- */
+/** The backoff between consecutive full backups. A client that often compacts all history breaks each new continuous-backup stream, and each break needs a full backup. So the wait doubles each time. */
 const FULL_BACKOFF_MS = { min: 1000, max: 60_000 };
 
-const ROLLED_BACK = "the cluster was rolled back";
+const ROLLED_BACK_REASON = "the cluster was rolled back";
 
 export class ContinuousBackup {
-  #end: ActiveStreamEnd | undefined;
-  #whyNoStream = "continuous backup begins";
-  /** The last stream whose end could be restored. */
-  #restorableStream: string | undefined;
-  #work: Promise<void> | undefined;
-  #progressAt = 0;
+  #streamEnd: ActiveStreamEnd | undefined;
+  #noStreamReason = "continuous backup begins";
+  /** The id of the last continuous-backup stream that was seen to be restorable up to its end. */
+  #lastRestorableStreamId: string | undefined;
+  #segmentWriteInProgress: Promise<void> | undefined;
+  #lastProgressAt = 0;
   /** When the cluster was last seen. This and the following times are monotonic. */
-  #seenAt = -Infinity;
+  #clusterLastSeenAt = -Infinity;
   #reportFailureAt: number | undefined;
-  #lastFull = { at: -Infinity, waitMs: 0 };
-  /**
-   * A cache of the chain. It changes only with the list of backups or the stream's end, but is read at each
-   * tick.
-   */
+  #lastFullBackupAttempt = { at: -Infinity, waitMs: 0 };
+  /** A cache of the backup chain that leads from a full backup to the stream's end. The chain is read at each tick, but changes only when the list of backups or the stream's end changes. */
   #cachedChain:
     { backups: readonly BackupRecord[]; end: StreamEnd; chain: BackupRecord[] | undefined } | undefined;
 
@@ -81,64 +72,64 @@ export class ContinuousBackup {
 
   /** The write of the current segment, if one is in progress. */
   get work(): Promise<void> | undefined {
-    return this.#work;
+    return this.#segmentWriteInProgress;
   }
 
-  /** Time since the last progress of that write, in milliseconds. */
+  /** The time since the current segment write last made progress, in milliseconds. 0 if no write is in progress. */
   get msSinceProgress(): number {
-    return this.#work === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
+    return this.#segmentWriteInProgress === undefined ? 0 : this.dependencies.clock.now() - this.#lastProgressAt;
   }
 
   /** True if new writes can't be restored until a full backup is made. */
   get lacksBase(): boolean {
-    return this.#chain === undefined;
+    return this.#backupChainToStreamEnd === undefined;
   }
 
-  /** True if another full backup would be the same as the last one. */
+  /** True if the stream consists only of a full backup and nothing has changed since, so that another full backup would be identical. */
   get endsWithFull(): boolean {
-    return this.#chain?.length === 1 && this.#work === undefined && this.#reportFailureAt === undefined;
+    return this.#backupChainToStreamEnd?.length === 1 && this.#segmentWriteInProgress === undefined && this.#reportFailureAt === undefined;
   }
 
-  /** Continues the stream of the newest backup, if that has one. The catalog must be fresh. */
+  /** Resumes the continuous-backup stream to which the newest backup belongs, if any. The catalog must have just been refreshed. */
   async continueLastStream(): Promise<void> {
     const { catalog, repository } = this.dependencies;
-    await this.#work;
-    this.#end = undefined;
-    const last = catalog.backups.at(-1);
-    const { ownHistory: own } = catalog;
-    if (own === undefined || last?.stream === undefined || last.encryption?.keyId !== repository.key?.id)
+    await this.#segmentWriteInProgress;
+    this.#streamEnd = undefined;
+    const lastBackup = catalog.backups.at(-1);
+    const { ownHistory } = catalog;
+    if (ownHistory === undefined || lastBackup?.stream === undefined || lastBackup.encryption?.keyId !== repository.key?.id)
       return;
-    const { revision, appliedIndex, endDigest, starts } = last;
-    const lineage = { ...own.lineage, ancestors: [], outlived: [], ...last.lineage };
-    const streamIdentity = { stream: last.stream.id, lineage, branch: own.branch };
-    this.#end = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
-    // A verification may break the chain before the first step has seen it intact.
-    if (chainToStreamEnd(catalog.backups, this.#end) !== undefined)
-      this.#restorableStream = streamIdentity.stream;
+    const { revision, appliedIndex, endDigest, starts } = lastBackup;
+    const lineage = { ...ownHistory.lineage, ancestors: [], outlived: [], ...lastBackup.lineage };
+    const streamIdentity = { stream: lastBackup.stream.id, lineage, branch: ownHistory.branch };
+    this.#streamEnd = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
+    // The stream is marked as restorable now, because a verification may break the backup chain before the first `step` has seen it intact.
+    if (chainToStreamEnd(catalog.backups, this.#streamEnd) !== undefined)
+      this.#lastRestorableStreamId = streamIdentity.stream;
   }
 
-  /** Gives up the stream. A full backup then begins another one. */
-  #abandonStream(why: string): void {
-    this.dependencies.logger.info("the stream of the continuous backup ends", { because: why });
-    this.#end = undefined;
-    this.#whyNoStream = why;
+  /** Abandons the current continuous-backup stream. The next full backup begins a new stream. */
+  #abandonStream(reason: string): void {
+    this.dependencies.logger.info("the stream of the continuous backup ends", { because: reason });
+    this.#streamEnd = undefined;
+    this.#noStreamReason = reason;
   }
 
-  /** Returns why a full backup is to be made now, or `undefined`. The caller must make it. */
+  /** Returns why a full backup is needed now, or `undefined` if none is needed. If a reason is returned, the caller must make the full backup. */
   takeFullBackupReason(): string | undefined {
     const now = this.dependencies.clock.now();
-    const { at, waitMs } = this.#lastFull;
-    if (now < at + waitMs || this.#seenAt <= at) return undefined;
-    const chain = this.#chain;
+    const { at: lastFullBackupAt, waitMs } = this.#lastFullBackupAttempt;
+    if (now < lastFullBackupAt + waitMs || this.#clusterLastSeenAt <= lastFullBackupAt) return undefined;
+    const chain = this.#backupChainToStreamEnd;
     if (chain !== undefined && !hasOutgrownBase(chain)) return undefined;
-    const isConsecutive = now - at < 5 * FULL_BACKOFF_MS.max;
-    this.#lastFull = {
+    const isConsecutive = now - lastFullBackupAt < 5 * FULL_BACKOFF_MS.max;
+    this.#lastFullBackupAttempt = {
       at: now,
       waitMs: isConsecutive ? Math.min(2 * waitMs, FULL_BACKOFF_MS.max) : FULL_BACKOFF_MS.min,
     };
-    if (this.#end === undefined) return this.#whyNoStream;
-    if (chain === undefined && this.#restorableStream === this.#end.stream) {
-      this.#restorableStream = undefined;
+    if (this.#streamEnd === undefined) return this.#noStreamReason;
+    if (chain === undefined && this.#lastRestorableStreamId === this.#streamEnd.stream) {
+      this.#lastRestorableStreamId = undefined;
       this.#reportLoss(this.dependencies.chainFault() ?? "a backup that the newest ones need is missing");
     }
     return chain
@@ -146,16 +137,13 @@ export class ContinuousBackup {
       : "no full backup leads to the newest changes";
   }
 
-  /**
-   * Call this before the cluster is surveyed for a full backup. The function that it returns gives the stream
-   * id for that backup. If there is no stream, a new one begins at the backup's state.
-   */
+  /** Call this method before the cluster is surveyed for a full backup. The returned function gives the id of the continuous-backup stream for that backup. If no stream is active, a new stream begins at the backup's state. */
   prepareStreamChoice(): (view: ClusterView, reading: MemberStateReader, branch: Branch) => string {
-    // Segments written later would make the survey look like a cluster that has lost writes.
-    const before = this.#end;
+    // The stream's end is captured before the survey. Compared with segments written after the survey, the cluster would seem to have lost writes.
+    const streamEndBeforeSurvey = this.#streamEnd;
     return (view, { revision, appliedIndex }, branch) => {
-      this.#abandonIfBroken(view, before?.stream === this.#end?.stream ? before : this.#end);
-      this.#end ??= {
+      this.#abandonIfBroken(view, streamEndBeforeSurvey?.stream === this.#streamEnd?.stream ? streamEndBeforeSurvey : this.#streamEnd);
+      this.#streamEnd ??= {
         stream: this.dependencies.randomStreamId(),
         lineage: view.lineage,
         branch,
@@ -165,146 +153,141 @@ export class ContinuousBackup {
         starts: view.starts,
         addedKeys: { sinceRevision: revision, count: 0 },
       };
-      return this.#end.stream;
+      return this.#streamEnd.stream;
     };
   }
 
   /** The revision of the last segment or backup. */
   get revision(): number {
-    return Math.max(this.#end?.revision ?? 0, this.dependencies.catalog.backups.at(-1)?.revision ?? 0);
+    return Math.max(this.#streamEnd?.revision ?? 0, this.dependencies.catalog.backups.at(-1)?.revision ?? 0);
   }
 
   /**
-   * Called each second. Stores what has changed, unless the last segment is still being written.
+   * Called once a second. Writes the cluster's changes as a new backup segment, unless the previous segment is still being written.
    *
-   * @param onUnchanged Called if the last segment has all that the cluster had at `view`, including its
-   *   users, roles and quotas.
+   * @param onUnchanged Called if the last segment already contains everything that the cluster had at the survey `view`, including users, roles and quotas.
    */
   step(view: ClusterView, onUnchanged: () => void): void {
     const { catalog, clock, signal } = this.dependencies;
-    this.#seenAt = clock.now();
+    this.#clusterLastSeenAt = clock.now();
     // Full backups report their own failures.
-    if (this.#end === undefined) this.#reportFailureAt = undefined;
-    if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
+    if (this.#streamEnd === undefined) this.#reportFailureAt = undefined;
+    if (this.#segmentWriteInProgress !== undefined || signal.aborted || catalog.running === undefined) return;
     this.#abandonIfBroken(view);
-    const end = this.#end;
-    if (end === undefined || view.appliedIndex < end.appliedIndex) return;
-    if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined) {
+    const streamEnd = this.#streamEnd;
+    if (streamEnd === undefined || view.appliedIndex < streamEnd.appliedIndex) return;
+    if (view.appliedIndex <= streamEnd.checkedIndex && streamEnd.metaDigest !== undefined) {
       onUnchanged();
-      return this.#succeeded(view, clock.now());
+      return this.#recordSuccess(view, clock.now());
     }
-    this.#progressAt = clock.now();
-    this.#work = this.#backUp(view, end, onUnchanged).finally(() => (this.#work = undefined));
+    this.#lastProgressAt = clock.now();
+    this.#segmentWriteInProgress = this.#backUp(view, streamEnd, onUnchanged).finally(() => (this.#segmentWriteInProgress = undefined));
   }
 
   /**
-   * Records that a segment could not be written, or that no member responded. Only lasting failures are
-   * reported.
+   * Records that a backup segment could not be written, or that no member responded. Only persistent failures are reported.
    *
-   * @param since When the attempt began.
+   * @param attemptStartedAt When the attempt began.
    */
-  recordFailure(error: unknown, since = this.dependencies.clock.now(), span?: Span): void {
+  recordFailure(error: unknown, attemptStartedAt = this.dependencies.clock.now(), span?: Span): void {
     const { clock, logger, health, metrics } = this.dependencies;
     logger.debug("a piece could not be written", { reason: messageOf(error) });
-    this.#reportFailureAt ??= since + FAILURE_GRACE_MS;
+    this.#reportFailureAt ??= attemptStartedAt + FAILURE_GRACE_MS;
     if (clock.now() < this.#reportFailureAt) return;
     this.#reportFailureAt = clock.now() + FAILURE_REPORT_INTERVAL_MS;
     metrics().runs.failed.value += 1;
     health.reportMissedBackup("the continuous backup failed", error, span);
   }
 
-  get #chain(): BackupRecord[] | undefined {
+  get #backupChainToStreamEnd(): BackupRecord[] | undefined {
     const { backups } = this.dependencies.catalog;
-    const end = this.#end;
-    if (end === undefined) return undefined;
-    if (this.#cachedChain?.backups !== backups || this.#cachedChain.end !== end)
-      this.#cachedChain = { backups, end, chain: chainToStreamEnd(backups, end) };
-    if (this.#cachedChain.chain !== undefined) this.#restorableStream = end.stream;
+    const streamEnd = this.#streamEnd;
+    if (streamEnd === undefined) return undefined;
+    if (this.#cachedChain?.backups !== backups || this.#cachedChain.end !== streamEnd)
+      this.#cachedChain = { backups, end: streamEnd, chain: chainToStreamEnd(backups, streamEnd) };
+    if (this.#cachedChain.chain !== undefined) this.#lastRestorableStreamId = streamEnd.stream;
     return this.#cachedChain.chain;
   }
 
-  #abandonIfBroken(view: ClusterView, end = this.#end): void {
-    if (end === undefined) return;
-    const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.ownHistory?.branch.rollbacks;
-    const why = whyStreamBreaks(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
-    if (why !== undefined) this.#abandonStream(why);
+  #abandonIfBroken(view: ClusterView, streamEnd = this.#streamEnd): void {
+    if (streamEnd === undefined) return;
+    const hasSameRollbackCount = streamEnd.branch.rollbacks === this.dependencies.catalog.ownHistory?.branch.rollbacks;
+    const breakReason = whyStreamBreaks(streamEnd, view) ?? (hasSameRollbackCount ? undefined : ROLLED_BACK_REASON);
+    if (breakReason !== undefined) this.#abandonStream(breakReason);
   }
 
-  async #backUp(view: ClusterView, end: ActiveStreamEnd, onUnchanged: () => void): Promise<void> {
+  async #backUp(view: ClusterView, streamEnd: ActiveStreamEnd, onUnchanged: () => void): Promise<void> {
     const { clock, tracer } = this.dependencies;
     const startedAt = clock.now();
     const span = tracer.startRequest("backup-agent piece", undefined, undefined, { kind: "internal" });
     try {
-      if (view.revision > end.revision || (await this.#hasOtherChanges(view, end)))
-        await this.#write(view, end, span);
+      if (view.revision > streamEnd.revision || (await this.#hasMetadataChanges(view, streamEnd)))
+        await this.#writeSegment(view, streamEnd, span);
       else onUnchanged();
-      this.#succeeded(view, startedAt);
+      this.#recordSuccess(view, startedAt);
     } catch (error) {
       span?.fail(error);
       if (!(error instanceof DivergedError)) this.recordFailure(error, startedAt, span);
-      else if (this.#end === end) this.#abandonStream(ROLLED_BACK);
+      else if (this.#streamEnd === streamEnd) this.#abandonStream(ROLLED_BACK_REASON);
     } finally {
       span?.end();
     }
   }
 
-  #succeeded({ hasLeader, isCurrent }: ClusterView, startedAt: number): void {
+  #recordSuccess({ hasLeader, isCurrent }: ClusterView, startedAt: number): void {
     const { clock, health } = this.dependencies;
     this.#reportFailureAt = undefined;
-    if (hasLeader && isCurrent && this.#chain !== undefined) health.recordSuccess(clock.now() - startedAt);
+    if (hasLeader && isCurrent && this.#backupChainToStreamEnd !== undefined) health.recordSuccess(clock.now() - startedAt);
   }
 
-  #open(view: ClusterView, end: StreamEnd): Promise<MemberStateReader> {
-    return this.dependencies.source.open(view, end, end.appliedIndex);
+  #openChangeReader(view: ClusterView, streamEnd: StreamEnd): Promise<MemberStateReader> {
+    return this.dependencies.source.open(view, streamEnd, streamEnd.appliedIndex);
   }
 
-  /**
-   * Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the
-   * rows are compared.
-   */
-  async #hasOtherChanges(view: ClusterView, end: ActiveStreamEnd): Promise<boolean> {
-    using reading = await this.#open(view, end);
-    if (reading.revision !== end.revision || reading.appliedIndex < end.appliedIndex) return true;
-    const { metaDigest, changesLeases } = await reading.otherChanges(end.appliedIndex);
-    end.endDigest ??= reading.total.endDigest;
-    if (reading.appliedIndex === end.appliedIndex) end.metaDigest = metaDigest;
-    else if (changesLeases || metaDigest !== end.metaDigest) return true;
-    end.checkedIndex = reading.appliedIndex;
+  /** True if something other than keys has changed since the stream's end. Users, leases and other metadata change without a new revision, but the log also grows in an idle cluster. So the stored rows are compared. */
+  async #hasMetadataChanges(view: ClusterView, streamEnd: ActiveStreamEnd): Promise<boolean> {
+    using stateReader = await this.#openChangeReader(view, streamEnd);
+    if (stateReader.revision !== streamEnd.revision || stateReader.appliedIndex < streamEnd.appliedIndex) return true;
+    const { metaDigest, changesLeases } = await stateReader.otherChanges(streamEnd.appliedIndex);
+    streamEnd.endDigest ??= stateReader.total.endDigest;
+    if (stateReader.appliedIndex === streamEnd.appliedIndex) streamEnd.metaDigest = metaDigest;
+    else if (changesLeases || metaDigest !== streamEnd.metaDigest) return true;
+    streamEnd.checkedIndex = stateReader.appliedIndex;
     return false;
   }
 
-  async #write(view: ClusterView, end: ActiveStreamEnd, span: Span | undefined): Promise<void> {
+  async #writeSegment(view: ClusterView, streamEnd: ActiveStreamEnd, span: Span | undefined): Promise<void> {
     const { guard, writer, catalog, timestamps, health, clock, logger, metrics, signal } = this.dependencies;
     await guard.checkMounted();
-    using reading = await this.#open(view, end);
-    if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
+    using stateReader = await this.#openChangeReader(view, streamEnd);
+    if (stateReader.compactRevision > streamEnd.revision) return this.#reportGap(streamEnd, stateReader.compactRevision);
     const startedAt = clock.now();
-    const progress = (): void => void (this.#progressAt = clock.now());
+    const progress = (): void => void (this.#lastProgressAt = clock.now());
     const writeOptions = {
-      since: { ...end, keyCount: this.#keyCountAt(end) },
-      stream: end.stream,
-      branch: end.branch,
+      since: { ...streamEnd, keyCount: this.#keyCountAt(streamEnd) },
+      stream: streamEnd.stream,
+      branch: streamEnd.branch,
       isHashed: false,
       isUrgent: true,
     };
-    const segment = await writer.write(view, reading, writeOptions, {
+    const segment = await writer.write(view, stateReader, writeOptions, {
       signal,
       progress,
       trace: span?.context,
     });
     const { id, revision, appliedIndex, endDigest, data } = segment;
     catalog.add(segment);
-    if (this.#end === end)
-      this.#end = {
-        ...end,
+    if (this.#streamEnd === streamEnd)
+      this.#streamEnd = {
+        ...streamEnd,
         revision,
         appliedIndex,
         endDigest,
         starts: view.starts,
         branch: segment.branch!,
         checkedIndex: appliedIndex,
-        metaDigest: reading.metaDigest,
-        addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },
+        metaDigest: stateReader.metaDigest,
+        addedKeys: streamEnd.addedKeys && { ...streamEnd.addedKeys, count: streamEnd.addedKeys.count + stateReader.total.keys },
       };
     timestamps.removeUpTo(revision);
     health.targetFault = undefined;
@@ -319,19 +302,19 @@ export class ContinuousBackup {
    */
   #keyCountAt({ stream, revision, addedKeys }: ActiveStreamEnd): number | undefined {
     const { backups } = this.dependencies.catalog;
-    const last = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);
-    if (last?.keyCount !== undefined || addedKeys === undefined) return last?.keyCount;
-    const base = backups.find(
+    const backupAtStreamEnd = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);
+    if (backupAtStreamEnd?.keyCount !== undefined || addedKeys === undefined) return backupAtStreamEnd?.keyCount;
+    const baseFullBackup = backups.find(
       (backup) =>
         backup.kind === "full" && backup.stream?.id === stream && backup.revision === addedKeys.sinceRevision,
     );
-    return base && base.keys + addedKeys.count;
+    return baseFullBackup && baseFullBackup.keys + addedKeys.count;
   }
 
-  #reportGap(end: StreamEnd, compactRevision: number): void {
-    if (this.#end !== end) return;
+  #reportGap(streamEnd: StreamEnd, compactRevision: number): void {
+    if (this.#streamEnd !== streamEnd) return;
     this.#reportLoss(
-      `the history was compacted up to revision ${compactRevision}, but the backups end at ${end.revision}. The revisions between can't be restored`,
+      `the history was compacted up to revision ${compactRevision}, but the backups end at ${streamEnd.revision}. The revisions between can't be restored`,
     );
     this.#abandonStream("what changed has been compacted");
   }

@@ -11,17 +11,14 @@ export interface DueRunsOptions {
 
 export type DueRun = BackupKind | "verify";
 
-/**
- * Decides which run is next. A run is due at the first time of its schedule after the last run, so one run
- * makes up for all missed ones. After a restart the times of the last runs are read from the backups.
- */
+/** Decides which backup or verification run is next. A run is due at the first scheduled time after the previous run, so a single run makes up for all missed runs. After a restart, the times of the previous runs are read from the backups. */
 export class DueRuns {
-  /** Times of the last runs, in milliseconds since 1970; 0: never. */
-  #fullAt = 0;
-  #backupAt = 0;
-  #verifiedAt = 0;
-  #failed: { readonly run: DueRun; readonly at: number } | undefined;
-  #failedVerifications = 0;
+  /** The times of the last runs, in milliseconds since 1970. 0 means never. */
+  #lastFullBackupAt = 0;
+  #lastBackupAt = 0;
+  #lastVerificationAt = 0;
+  #lastFailedRun: { readonly run: DueRun; readonly at: number } | undefined;
+  #failedVerificationCount = 0;
 
   constructor(private readonly options: DueRunsOptions) {}
 
@@ -30,54 +27,54 @@ export class DueRuns {
    *
    * @param verifiedAt Backups don't record verifications, so callers pass the current time.
    */
-  setLastRunTimes(fullAt: number, backupAt: number, verifiedAt: number): void {
-    this.#fullAt = fullAt;
-    this.#backupAt = Math.max(backupAt, fullAt);
-    this.#verifiedAt = verifiedAt;
-    this.#failed = undefined;
+  setLastRunTimes(lastFullBackupAt: number, lastBackupAt: number, verifiedAt: number): void {
+    this.#lastFullBackupAt = lastFullBackupAt;
+    this.#lastBackupAt = Math.max(lastBackupAt, lastFullBackupAt);
+    this.#lastVerificationAt = verifiedAt;
+    this.#lastFailedRun = undefined;
   }
 
-  recordSuccess(run: DueRun, at: number): void {
-    if (run === "verify") this.#failedVerifications = 0;
-    if (this.#failed?.run === run || run !== "verify") this.#failed = undefined;
-    this.#recordRun(run, at);
+  recordSuccess(run: DueRun, runStartedAt: number): void {
+    if (run === "verify") this.#failedVerificationCount = 0;
+    if (this.#lastFailedRun?.run === run || run !== "verify") this.#lastFailedRun = undefined;
+    this.#recordRun(run, runStartedAt);
   }
 
-  recordFailure(run: DueRun, at: number): void {
-    if (run === "verify") this.#failedVerifications += 1;
-    this.#failed = { run, at };
-    this.#recordRun(run, at);
+  recordFailure(run: DueRun, runStartedAt: number): void {
+    if (run === "verify") this.#failedVerificationCount += 1;
+    this.#lastFailedRun = { run, at: runStartedAt };
+    this.#recordRun(run, runStartedAt);
   }
 
-  #recordRun(run: DueRun, at: number): void {
-    if (run === "verify") this.#verifiedAt = at;
-    else this.#backupAt = at;
-    if (run === "full") this.#fullAt = at;
+  #recordRun(run: DueRun, runStartedAt: number): void {
+    if (run === "verify") this.#lastVerificationAt = runStartedAt;
+    else this.#lastBackupAt = runStartedAt;
+    if (run === "full") this.#lastFullBackupAt = runStartedAt;
   }
 
-  /** Returns the time at which each run is due; `undefined`: never. */
+  /** Returns the time at which each kind of run is due next, or `undefined` for a kind that is never due. */
   next(): Readonly<Record<DueRun, number | undefined>> {
     const { full, incremental, verify, retryMs } = this.options;
-    const times = {
-      full: full.after(this.#fullAt),
-      incremental: incremental.after(this.#backupAt),
-      verify: verify.after(this.#verifiedAt),
+    const dueTimes = {
+      full: full.after(this.#lastFullBackupAt),
+      incremental: incremental.after(this.#lastBackupAt),
+      verify: verify.after(this.#lastVerificationAt),
     };
-    if (this.#failed === undefined) return times;
-    const { run, at } = this.#failed;
-    // Each verification may make a member hash its whole store, so they wait twice as long each time.
-    const waitMs = run === "verify" ? retryMs * 2 ** (this.#failedVerifications - 1) : retryMs;
-    return { ...times, [run]: Math.min(times[run] ?? Infinity, at + waitMs) };
+    if (this.#lastFailedRun === undefined) return dueTimes;
+    const { run, at: failedAt } = this.#lastFailedRun;
+    // A verification may make a member hash its whole store, so the retry delay doubles after each failed verification.
+    const waitMs = run === "verify" ? retryMs * 2 ** (this.#failedVerificationCount - 1) : retryMs;
+    return { ...dueTimes, [run]: Math.min(dueTimes[run] ?? Infinity, failedAt + waitMs) };
   }
 
-  /** Whether an unscheduled backup may be made: backups are scheduled at all, and none has just failed. */
+  /** True if an unscheduled backup may be made now: some backup schedule is enabled, and no backup has just failed. */
   allowsExtra(now: number): boolean {
     this.#clampTimesTo(now);
     const { full, incremental, retryMs } = this.options;
-    const isOff = full.after(now) === undefined && incremental.after(now) === undefined;
+    const areSchedulesDisabled = full.after(now) === undefined && incremental.after(now) === undefined;
     return (
-      !isOff &&
-      (this.#failed === undefined || this.#failed.run === "verify" || now >= this.#failed.at + retryMs)
+      !areSchedulesDisabled &&
+      (this.#lastFailedRun === undefined || this.#lastFailedRun.run === "verify" || now >= this.#lastFailedRun.at + retryMs)
     );
   }
 
@@ -86,18 +83,15 @@ export class DueRuns {
    */
   due(now: number): DueRun | undefined {
     this.#clampTimesTo(now);
-    const times = this.next();
-    return (["full", "incremental", "verify"] as const).find((run) => (times[run] ?? Infinity) <= now);
+    const dueTimes = this.next();
+    return (["full", "incremental", "verify"] as const).find((run) => (dueTimes[run] ?? Infinity) <= now);
   }
 
-  /**
-   * Times in the future come from a clock that was ahead and was set back. They would delay all runs until
-   * then.
-   */
+  /** Clamps the times of the last runs to `now`. A time in the future comes from a clock that was ahead and has been set back. Such a time would delay all runs until the clock reaches it. */
   #clampTimesTo(now: number): void {
-    this.#fullAt = Math.min(this.#fullAt, now);
-    this.#backupAt = Math.min(this.#backupAt, now);
-    this.#verifiedAt = Math.min(this.#verifiedAt, now);
-    if (this.#failed !== undefined && this.#failed.at > now) this.#failed = { ...this.#failed, at: now };
+    this.#lastFullBackupAt = Math.min(this.#lastFullBackupAt, now);
+    this.#lastBackupAt = Math.min(this.#lastBackupAt, now);
+    this.#lastVerificationAt = Math.min(this.#lastVerificationAt, now);
+    if (this.#lastFailedRun !== undefined && this.#lastFailedRun.at > now) this.#lastFailedRun = { ...this.#lastFailedRun, at: now };
   }
 }
