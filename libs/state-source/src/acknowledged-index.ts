@@ -11,36 +11,32 @@ import { couldBeQuorum, hasVote, intersectsEveryQuorum, type VoterSets } from "@
 import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
-  /**
-   * The end of the leader's log when it was first seen in its term. The entries of all earlier terms lie
-   * before.
-   */
+  /** The leader's last log index when this object first saw the leader in its current term. The entries of all earlier terms are at or before this index. */
   #termStart: { readonly leadership: string; readonly index: number } | undefined;
 
   /**
-   * Computes the index.
+   * Computes the index that covers every acknowledged write.
    *
    * @param statuses The members' statuses from one survey.
-   * @returns `undefined` if other members may have accepted writes without these.
+   * @returns `undefined` if the members that did not respond may have accepted writes on their own.
    */
   compute(statuses: readonly NodeStatus[]): number | undefined {
-    const intact = statuses.filter(({ repairing }) => !repairing);
+    const intactStatuses = statuses.filter(({ repairing }) => !repairing);
     const voters = newestVoterSets(statuses);
     if (voters.incoming.length === 0) return undefined;
-    const hasResponded = (member: bigint): boolean => intact.some(({ memberId }) => memberId === member);
-    const leader = intact.find(
+    const hasResponded = (member: bigint): boolean => intactStatuses.some(({ memberId }) => memberId === member);
+    const leader = intactStatuses.find(
       ({ memberId, leader: knownLeader, term }) =>
         knownLeader === memberId && statuses.every((other) => other.term <= term),
     );
-    // The other half can't serve while this one has the witness's claim.
+    // While the leader's half of the voters holds the claim at the witness, the other half can't serve writes.
     const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
     if (!servesAlone && !intersectsEveryQuorum(voters, hasResponded)) return undefined;
-    if (leader === undefined) return intact.toSorted(compareByLogEnd).at(-1)!.lastIndex;
-    // A busy leader never has its whole log applied. But it acknowledges a write of its own term only after
-    // it has applied it.
-    const leadership = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
-    if (this.#termStart?.leadership !== leadership || leader.lastIndex < this.#termStart.index)
-      this.#termStart = { leadership, index: leader.lastIndex };
+    if (leader === undefined) return intactStatuses.toSorted(compareByLogEnd).at(-1)!.lastIndex;
+    // A busy leader has never applied its whole log, so its last index would be too strict. The applied index is enough for writes of the leader's own term, because the leader applies a write before acknowledging it.
+    const leadershipKey = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
+    if (this.#termStart?.leadership !== leadershipKey || leader.lastIndex < this.#termStart.index)
+      this.#termStart = { leadership: leadershipKey, index: leader.lastIndex };
     return Math.max(this.#termStart.index, leader.appliedIndex);
   }
 }

@@ -19,10 +19,7 @@ export interface ChunkFetcherOptions {
   readonly retryAfterMs: number;
   /** The sender counts as unresponsive after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
-  /**
-   * If set, the sender must be there from the start, and must give its first response within this many
-   * milliseconds.
-   */
+  /** If set, the fetch fails at once when NATS reports no responders, and the sender's first response must arrive within this many milliseconds. */
   readonly firstResponseTimeoutMs?: number;
 }
 
@@ -31,16 +28,13 @@ export interface FetchedChunk extends SnapshotChunk {
   readonly encoded: Uint8Array;
 }
 
-/**
- * "gone": the sender has no such view. "silent": it doesn't answer. "malformed": this build can't read its
- * response.
- */
+/** A fetched chunk, or the reason why the fetch failed. "gone": the sender has closed the view of its state that the chunk comes from. "silent": the sender doesn't respond. "malformed": this build can't decode the response. */
 export type ChunkOutcome = FetchedChunk | "gone" | "silent" | "malformed";
 
 interface PendingChunk {
   readonly sequence: number;
   readonly settled: (outcome: ChunkOutcome) => void;
-  /** The bytes before this offset are requested. */
+  /** How many bytes of the chunk, from its start, have been requested so far. */
   requestedBytes: number;
   receivedBytes: number;
   /** The buffer for the complete chunk. It is allocated when the first part arrives and gives the size. */
@@ -53,7 +47,7 @@ interface InFlightPart extends PartRange {
   timer: Timer | undefined;
 }
 
-/** A request is repeated only after this many times the last round trip. */
+/** A request counts as overdue, and is repeated, only after this multiple of the latest round-trip time. */
 const RETRY_ROUND_TRIPS = 3;
 
 /**
@@ -67,9 +61,9 @@ export class ChunkFetcher {
   readonly #pendingChunks = new Set<PendingChunk>();
   /** The requested parts that haven't arrived, the oldest first. */
   readonly #inFlightParts = new Set<InFlightPart>();
-  #lastSequence = Infinity;
-  #hasResponded = false;
-  #progressAt: Instant = 0;
+  #lastChunkSequence = Infinity;
+  #hasSenderResponded = false;
+  #lastProgressAt: Instant = 0;
   #roundTripMs = 0;
 
   constructor(
@@ -78,29 +72,29 @@ export class ChunkFetcher {
   ) {}
 
   /**
-   * Chunks must be fetched in the order of their sequences.
+   * Starts to fetch one chunk. Chunks must be fetched in the order of their sequence numbers.
    *
-   * @param settled Called once, unless the chunk lies behind the last one.
+   * @param settled Called once with the outcome. Never called if the sequence number is beyond the transfer's last chunk.
    */
   fetch(sequence: number, settled: PendingChunk["settled"]): void {
-    if (sequence > this.#lastSequence) return;
-    if (this.#pendingChunks.size === 0) this.#progressAt = this.dependencies.clock.now();
+    if (sequence > this.#lastChunkSequence) return;
+    if (this.#pendingChunks.size === 0) this.#lastProgressAt = this.dependencies.clock.now();
     this.#pendingChunks.add({ sequence, settled, requestedBytes: 0, receivedBytes: 0, buffer: undefined });
     this.#fillWindow();
   }
 
-  /** Settles all chunks that have not arrived as "silent". */
+  /** Aborts the fetch: every chunk that has not arrived gets the outcome "silent" (the sender doesn't respond). */
   giveUp(): void {
-    const pending = [...this.#pendingChunks];
-    for (const chunk of pending) this.#drop(chunk);
-    for (const { settled } of pending) settled("silent");
+    const pendingChunks = [...this.#pendingChunks];
+    for (const chunk of pendingChunks) this.#dropChunk(chunk);
+    for (const { settled } of pendingChunks) settled("silent");
   }
 
   #fillWindow(): void {
     let freeBytes = this.#window.bytes;
     for (const { bytes } of this.#inFlightParts) freeBytes -= bytes;
     for (const chunk of this.#pendingChunks)
-      // Until its first part has arrived, nobody knows whether a chunk has more.
+      // A chunk's size is unknown until its first part arrives, so only one part is requested until then.
       while (freeBytes > 0 && chunk.requestedBytes < (chunk.buffer?.length ?? 1)) {
         const offset = chunk.requestedBytes;
         const bytes = Math.min(this.#window.partBytes, (chunk.buffer?.length ?? Infinity) - offset);
@@ -117,7 +111,7 @@ export class ChunkFetcher {
     const { subject, request, giveUpMs } = this.options;
     const requestedAt = clock.now();
     part.requestedAt = requestedAt;
-    this.#checkLater(part);
+    this.#scheduleRetryCheck(part);
     const payload = request(part.chunk.sequence, { offset: part.offset, bytes: part.bytes });
     // A late response still counts, also after the request was repeated.
     transport.request(subject, payload, { timeoutMs: giveUpMs }, (result) => {
@@ -128,23 +122,22 @@ export class ChunkFetcher {
   }
 
   get #firstResponseTimeoutMs(): number | undefined {
-    return this.#hasResponded ? undefined : this.options.firstResponseTimeoutMs;
+    return this.#hasSenderResponded ? undefined : this.options.firstResponseTimeoutMs;
   }
 
-  #checkLater(part: InFlightPart): void {
-    part.timer = this.dependencies.clock.setTimer(this.options.retryAfterMs, () => this.#check(part));
+  #scheduleRetryCheck(part: InFlightPart): void {
+    part.timer = this.dependencies.clock.setTimer(this.options.retryAfterMs, () => this.#retryIfOverdue(part));
   }
 
-  #check(part: InFlightPart): void {
+  #retryIfOverdue(part: InFlightPart): void {
     const now = this.dependencies.clock.now();
-    if (now - this.#progressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
+    if (now - this.#lastProgressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
       return this.giveUp();
     const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#roundTripMs;
-    // While nothing arrives, the requests may only be stuck. Repeating all of them would flood the link when
-    // it works again.
-    const [oldest] = this.#inFlightParts;
-    if (!isOverdue || (part !== oldest && this.#progressAt <= part.requestedAt))
-      return this.#checkLater(part);
+    // If nothing has arrived since a request was sent, the link may only be stalled. Then only the oldest request is repeated, because repeating all requests would flood the link once it recovers.
+    const [oldestPart] = this.#inFlightParts;
+    if (!isOverdue || (part !== oldestPart && this.#lastProgressAt <= part.requestedAt))
+      return this.#scheduleRetryCheck(part);
     this.#window.onLoss();
     this.#request(part);
   }
@@ -152,32 +145,32 @@ export class ChunkFetcher {
   #onResponse(
     part: InFlightPart,
     response: RequestResult & { readonly kind: "answer" },
-    tookMs: number,
+    roundTripMs: number,
   ): void {
     const { payload, headers } = response;
-    this.#close(part);
-    this.#hasResponded = true;
-    this.#progressAt = this.dependencies.clock.now();
-    this.#roundTripMs = tookMs;
-    this.#window.onResponse(payload.length, Math.max(0, tookMs - parseReadTimeMs(headers)));
-    const received = tryDecode(decodeChunkPart, payload);
+    this.#stopWaitingForPart(part);
+    this.#hasSenderResponded = true;
+    this.#lastProgressAt = this.dependencies.clock.now();
+    this.#roundTripMs = roundTripMs;
+    this.#window.onResponse(payload.length, Math.max(0, roundTripMs - parseReadTimeMs(headers)));
+    const receivedPart = tryDecode(decodeChunkPart, payload);
     // A copy, because the transport reuses its buffer.
-    if (received === undefined) this.#onCompleteChunk(part.chunk, Uint8Array.from(payload));
-    else this.#onPart(part, received);
+    if (receivedPart === undefined) this.#onCompleteChunk(part.chunk, Uint8Array.from(payload));
+    else this.#onPart(part, receivedPart);
     this.#fillWindow();
   }
 
-  #onPart({ chunk, offset, bytes }: InFlightPart, received: ChunkPart): void {
-    const buffer = (chunk.buffer ??= new Uint8Array(received.chunkBytes));
+  #onPart({ chunk, offset, bytes }: InFlightPart, receivedPart: ChunkPart): void {
+    const buffer = (chunk.buffer ??= new Uint8Array(receivedPart.chunkBytes));
     if (
-      received.chunkBytes !== buffer.length ||
-      received.bytes.length !== bytes ||
+      receivedPart.chunkBytes !== buffer.length ||
+      receivedPart.bytes.length !== bytes ||
       offset + bytes > buffer.length
     )
       return this.#settle(chunk, "malformed");
-    buffer.set(received.bytes, offset);
+    buffer.set(receivedPart.bytes, offset);
     chunk.receivedBytes += bytes;
-    if (received.isOfLastChunk) this.#markLast(chunk);
+    if (receivedPart.isOfLastChunk) this.#markAsLastChunk(chunk);
     if (chunk.receivedBytes === buffer.length) this.#onCompleteChunk(chunk, buffer);
   }
 
@@ -185,30 +178,27 @@ export class ChunkFetcher {
     const decoded = tryDecode(decodeSnapshotChunk, encoded);
     if (decoded === "gone") return this.#settle(chunk, decoded);
     if (decoded?.sequence !== chunk.sequence) return this.#settle(chunk, "malformed");
-    if (decoded.summary !== undefined) this.#markLast(chunk);
+    if (decoded.summary !== undefined) this.#markAsLastChunk(chunk);
     this.#settle(chunk, { ...decoded, encoded });
   }
 
-  /**
-   * Records that this is the last chunk, and drops the requests for later ones. Those get no response, and
-   * would fill the window.
-   */
-  #markLast({ sequence }: PendingChunk): void {
-    this.#lastSequence = sequence;
-    for (const chunk of this.#pendingChunks) if (chunk.sequence > sequence) this.#drop(chunk);
+  /** Records that this is the transfer's last chunk, and drops the requests for later chunks. Such requests get no response, and would use up the flow-control window. */
+  #markAsLastChunk({ sequence }: PendingChunk): void {
+    this.#lastChunkSequence = sequence;
+    for (const chunk of this.#pendingChunks) if (chunk.sequence > sequence) this.#dropChunk(chunk);
   }
 
   #settle(chunk: PendingChunk, outcome: ChunkOutcome): void {
-    this.#drop(chunk);
+    this.#dropChunk(chunk);
     chunk.settled(outcome);
   }
 
-  #drop(chunk: PendingChunk): void {
+  #dropChunk(chunk: PendingChunk): void {
     this.#pendingChunks.delete(chunk);
-    for (const part of this.#inFlightParts) if (part.chunk === chunk) this.#close(part);
+    for (const part of this.#inFlightParts) if (part.chunk === chunk) this.#stopWaitingForPart(part);
   }
 
-  #close(part: InFlightPart): void {
+  #stopWaitingForPart(part: InFlightPart): void {
     this.#inFlightParts.delete(part);
     part.timer?.cancel();
   }

@@ -11,46 +11,46 @@
  * that, and shrinks while it takes more.
  */
 
-/** The delay that a transfer may add to other messages. It is far below an election timeout. */
+/** The queueing delay that a transfer may add to other messages on the link. It is far below an election timeout. */
 const TARGET_QUEUE_DELAY_MS = 150;
-/** A window has this many parts, so that the link stays busy while a request is under way. */
+/** The flow-control window is divided into this many requests, so that the link stays busy while a request is under way. */
 const PARTS_PER_WINDOW = 8;
 const PART_BYTES_MIN = 4 * 1024;
-/** An ordinary chunk fits into one such part, and the part into one message of the broker. */
+/** The maximum size of a requested part of a chunk. An ordinary chunk fits into one such part, and the part fits into one NATS message. */
 const PART_BYTES_MAX = 500 * 1024;
 
-/** The window of one transfer. */
+/** The flow-control window of one transfer: how many requested bytes may be in flight. */
 export class LinkWindow {
-  #bytes = PARTS_PER_WINDOW * PART_BYTES_MIN;
-  #shortestMs = Infinity;
+  #windowBytes = PARTS_PER_WINDOW * PART_BYTES_MIN;
+  #minRoundTripMs = Infinity;
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#windowBytes;
   }
 
   /** How many bytes one request may ask for. */
   get partBytes(): number {
-    return Math.floor(this.#bytes / PARTS_PER_WINDOW);
+    return Math.floor(this.#windowBytes / PARTS_PER_WINDOW);
   }
 
   /**
-   * Adjusts the window after a response. It at most doubles in one round trip.
+   * Adjusts the flow-control window after a response. The window at most doubles in one round trip.
    *
    * @param roundTripMs Excludes the time that the sender needed to read the bytes.
    */
   onResponse(bytes: number, roundTripMs: number): void {
-    this.#shortestMs = Math.min(this.#shortestMs, roundTripMs);
-    const factor = Math.min(2, (this.#shortestMs + TARGET_QUEUE_DELAY_MS) / roundTripMs);
-    this.#resize(this.#bytes + bytes * (factor - 1));
+    this.#minRoundTripMs = Math.min(this.#minRoundTripMs, roundTripMs);
+    const growthFactor = Math.min(2, (this.#minRoundTripMs + TARGET_QUEUE_DELAY_MS) / roundTripMs);
+    this.#resize(this.#windowBytes + bytes * (growthFactor - 1));
   }
 
   /** Halves the window after a response was lost, because the link may have become slower. */
   onLoss(): void {
-    this.#resize(this.#bytes / 2);
+    this.#resize(this.#windowBytes / 2);
   }
 
   #resize(bytes: number): void {
-    this.#bytes = Math.min(
+    this.#windowBytes = Math.min(
       Math.max(bytes, PARTS_PER_WINDOW * PART_BYTES_MIN),
       PARTS_PER_WINDOW * PART_BYTES_MAX,
     );

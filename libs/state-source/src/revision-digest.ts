@@ -1,35 +1,32 @@
 import { createHash } from "node:crypto";
 import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
 
-/**
- * Hashes the events of one revision. A member keeps them as long as it can continue a backup that ends there.
- * The hash is the same on all members, however each has divided its events into rows.
- */
+/** Hashes the key-value events of one revision. A member stores these events for as long as it can continue a backup that ends at that revision. The hash is the same on all members, no matter how each member has grouped its events into database rows. */
 export class RevisionDigest {
   readonly #hash = createHash("sha256");
-  /** The last row that begins before the revision. It is decoded only once it is known to be the last. */
+  /** The latest event row that begins before the revision, and so may contain the revision's first events. It is decoded only once no later such row can follow. */
   #precedingRow: readonly [key: Uint8Array, row: Uint8Array] | undefined;
   #isComplete = false;
 
   constructor(private readonly revision: number) {}
 
-  /** True once a row has begun after the revision. */
+  /** True once a row that begins after the revision was added, so that no more of the revision's events can follow. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
 
-  /** Valid after the last row, or once `isComplete`. */
+  /** The digest in hexadecimal. Valid only after the last row was added, or once `isComplete` is true. */
   get hex(): string {
     this.#addPrecedingRow();
     return this.#hash.copy().digest("hex").slice(0, 16);
   }
 
-  /** Takes the rows of `event` in order. Their bytes must stay valid. */
+  /** Adds the next row of the `event` column. Rows must come in key order, and the caller must not reuse their buffers. */
   add(key: Uint8Array, row: Uint8Array): void {
-    const main = mainOfEventRowKey(key);
-    if (main < this.revision) return void (this.#precedingRow = [key, row]);
+    const firstRevisionOfRow = mainOfEventRowKey(key);
+    if (firstRevisionOfRow < this.revision) return void (this.#precedingRow = [key, row]);
     this.#addPrecedingRow();
-    if (main === this.revision) this.#addEvents(key, row);
+    if (firstRevisionOfRow === this.revision) this.#addEvents(key, row);
     else this.#isComplete = true;
   }
 
@@ -50,12 +47,12 @@ export class RevisionDigest {
   }
 }
 
-/** Whether a row of `event` has an event after this revision. */
+/** Whether a row of the `event` column contains an event after this revision. */
 export function hasEventAfter(revision: number, key: Uint8Array, row: Uint8Array): boolean {
   return mainOfEventRowKey(key) > revision || decodeEventRow(key, row).some(({ main }) => main > revision);
 }
 
-/** The number of keys that the events of a row after this revision create, less those that they delete. */
+/** Returns the net change in the number of keys (creations minus deletions) by the row's events after this revision. */
 export function keysAddedAfter(revision: number, key: Uint8Array, row: Uint8Array): number {
   return decodeEventRow(key, row)
     .filter(({ main }) => main > revision)

@@ -15,39 +15,33 @@ export interface StateChunksOptions {
   readonly member: MemberId;
   /** A random id of this transfer. */
   readonly transfer: number;
-  /** Only changes after this revision; 0: everything. */
+  /** Reads only the changes after this revision. 0 reads the whole state. */
   readonly since: number;
-  /** With `since`: only the leases that have changed after this entry. */
+  /** Used together with `since`: reads only the leases that have changed after this log index. */
   readonly sinceIndex?: number | undefined;
   /** Maximum bytes requested per second. */
   readonly bytesPerSecondMax: number;
   /** Maximum number of chunks that are requested at once. */
   readonly windowChunks: number;
-  /** See {@link ChunkFetcher}. */
+  /** The delay before a request without a response is repeated. See {@link ChunkFetcher}. */
   readonly retryAfterMs: number;
   readonly giveUpMs: number;
 }
 
-/** Shorter pauses would cost more than they help. */
+/** The rate limiter skips pauses shorter than this, because they would cost more than they help. */
 const PAUSE_MS_MIN = 5;
-/**
- * The first response may take this many times longer, because the member must create a view of its state and
- * may be busy.
- */
+/** The timeout for the first response, as a multiple of the ordinary response timeout. It is longer because the member must first create a view of its state, and may be busy. */
 const OPEN_TIMEOUT_FACTOR = 3;
-/** A member closes a view that isn't read for 30 s. This interval in milliseconds keeps it open. */
+/** The interval between keepalive requests. A member closes a view of its state that isn't read for 30 s. */
 const KEEPALIVE_MS = 10_000;
-/**
- * After this many intervals without a chunk the member may close the view, because an open view keeps old
- * data on its disk.
- */
+/** The maximum number of keepalives in a row. After that the member may close its view of the state, because an open view keeps old data on the member's disk. */
 const KEEPALIVES_MAX = 60;
 /** The sequence number for keepalives. No chunk has it, so the response is short. */
-const NO_SEQUENCE = 2 ** 31 - 1;
+const KEEPALIVE_SEQUENCE = 2 ** 31 - 1;
 
-/** Some rows, decoded and as the member encoded them. */
+/** One chunk of a member's state: some database rows, both encoded and decoded. */
 export interface StateChunk {
-  /** The receiver may keep these bytes. */
+  /** The rows as the member encoded them. The buffer isn't reused, so the receiver may keep it. */
   readonly encoded: Uint8Array;
   readonly columns: readonly ColumnRows[];
 }
@@ -58,7 +52,7 @@ export interface StateChunk {
  */
 export class StateChunks implements Disposable {
   readonly #fetcher: ChunkFetcher;
-  #first: Promise<ChunkOutcome> | undefined;
+  #firstChunk: Promise<ChunkOutcome> | undefined;
   #closed = false;
   #keepalive: Timer | undefined;
   #summary: SnapshotSummary | undefined;
@@ -85,13 +79,10 @@ export class StateChunks implements Disposable {
     );
   }
 
-  /**
-   * Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it
-   * doesn't answer.
-   */
+  /** Asks the member to open a view of its present state. Resolves to "busy" if the member has too many open views, and to "silent" if the member doesn't respond. */
   async open(): Promise<"open" | "busy" | "silent"> {
-    this.#first = this.#fetchChunk(0);
-    const response = await this.#first;
+    this.#firstChunk = this.#fetchChunk(0);
+    const response = await this.#firstChunk;
     if (response === "silent") return response;
     return typeof response === "string" ? "busy" : "open";
   }
@@ -102,33 +93,33 @@ export class StateChunks implements Disposable {
   }
 
   /**
-   * All rows, ordered by column and key. `open` must have returned "open".
+   * Yields all rows of the state, ordered by column and key. `open` must have returned "open".
    *
-   * @throws {StateLostError} The rest can't be read or is corrupt.
+   * @throws {StateLostError} The remaining chunks can't be read or are corrupt.
    */
   async *chunks(): AsyncGenerator<StateChunk> {
     const { windowChunks } = this.options;
     const { clock } = this.dependencies;
     const pacer = new BytePacer(this.options.bytesPerSecondMax, clock.now());
-    const requested = [this.#first ?? this.#fetchChunk(0)];
-    let chain = EMPTY_BYTES;
-    let rows = 0;
+    const requestedChunks = [this.#firstChunk ?? this.#fetchChunk(0)];
+    let chainHash = EMPTY_BYTES;
+    let rowCount = 0;
     for (let sequence = 0; ; sequence += 1) {
-      const chunk = await requested.shift()!;
+      const chunk = await requestedChunks.shift()!;
       if (typeof chunk === "string") throw new StateLostError(this.options.member, chunk);
-      while (requested.length < windowChunks)
-        requested.push(this.#fetchChunk(sequence + requested.length + 1));
-      chain = chainChunk(chain, chunk.rows);
-      if (!equalBytes(chain, chunk.chain))
+      while (requestedChunks.length < windowChunks)
+        requestedChunks.push(this.#fetchChunk(sequence + requestedChunks.length + 1));
+      chainHash = chainChunk(chainHash, chunk.rows);
+      if (!equalBytes(chainHash, chunk.chain))
         throw new StateLostError(this.options.member, "corrupted on its way");
       const columns = decodeSnapshotRows(chunk.rows);
-      for (const { keys } of columns) rows += keys.length;
-      const rowCountMatches = chunk.summary === undefined || chunk.summary.rows === rows;
+      for (const { keys } of columns) rowCount += keys.length;
+      const rowCountMatches = chunk.summary === undefined || chunk.summary.rows === rowCount;
       if (!rowCountMatches) throw new StateLostError(this.options.member, "not complete");
       this.#summary = chunk.summary;
       this.#keepalive = this.#startKeepalive();
       try {
-        yield { encoded: chunk.rows, columns }; // the reader may take any time
+        yield { encoded: chunk.rows, columns }; // the consumer may take arbitrarily long
         if (chunk.summary !== undefined) return;
         pacer.charge(chunk.rows.length, clock.now());
         // The next chunks are requested only after the pause.
@@ -144,7 +135,7 @@ export class StateChunks implements Disposable {
   #startKeepalive(): Timer {
     const { transport, clock } = this.dependencies;
     const { transfer, since, retryAfterMs: responseTimeoutMs } = this.options;
-    const request = encodeBackupRequest({ kind: "read", transfer, sequence: NO_SEQUENCE, since });
+    const request = encodeBackupRequest({ kind: "read", transfer, sequence: KEEPALIVE_SEQUENCE, since });
     let sentCount = 0;
     const sendKeepalive = (): void => {
       if (this.#closed || sentCount === KEEPALIVES_MAX) return;
@@ -156,7 +147,7 @@ export class StateChunks implements Disposable {
     return { cancel: () => timer.cancel() };
   }
 
-  /** Lets the member close the view. May be called twice. */
+  /** Tells the member to close its view of the state. Idempotent. */
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -177,12 +168,12 @@ export class StateChunks implements Disposable {
   }
 }
 
-/** The rest of a member's state can't be read. */
+/** The transfer of a member's state broke off: the remaining chunks can't be read. */
 export class StateLostError extends Error {
   override readonly name = "StateLostError";
   readonly code = "state-lost";
 
-  constructor(member: MemberId, why: string) {
-    super(`Cannot read the state of member ${member}: ${why}`);
+  constructor(member: MemberId, reason: string) {
+    super(`Cannot read the state of member ${member}: ${reason}`);
   }
 }

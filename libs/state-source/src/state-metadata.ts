@@ -13,11 +13,11 @@ import {
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { type ColumnRows, decodeSnapshotRows } from "@quorate/wire";
 
-/** Collects the rows of `meta`, which come first, and returns the position of the state. */
+/** Collects the rows of the `meta` column, which come first in a transfer, and reads the state's applied position from them. */
 export class StatePosition {
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
 
-  /** Ignores rows of other columns. */
+  /** Adds the rows of the `meta` column, and ignores the rows of other columns. */
   add(sections: readonly ColumnRows[]): void {
     const batch = this.#meta.batch();
     for (const { column, keys, values } of sections)
@@ -32,10 +32,9 @@ export class StatePosition {
 }
 
 /**
- * Hashes all that can change without a new revision: users, roles, leases, alarms, members and the compact
- * revision. A full and an incremental backup of one state have the same digest.
+ * Hashes everything in a state that can change without a new revision: users, roles, leases, alarms, members and the compact revision. A full and an incremental backup of one state have the same digest.
  *
- * @param chunks Encoded rows. Reading ends before the keys, because the columns that count come first.
+ * @param chunks Encoded rows. The hashed columns come first, so reading stops before the key-value data.
  */
 export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
@@ -43,40 +42,38 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (!isStateColumn(column) || COLUMN_USES[column].inIncrementalBackups !== "all")
         return hash.digest("hex");
-      addCompared(hash, column, keys, values);
+      hashComparableRows(hash, column, keys, values);
     }
   }
   return hash.digest("hex");
 }
 
-/**
- * Summarizes the changes in a segment of a continuous backup other than those of keys: metadata and leases.
- */
+/** Summarizes the changes to metadata and leases in one segment of a continuous backup. Changes to keys are ignored. */
 export class MetadataChanges {
-  readonly #meta = createHash("sha256");
+  readonly #metaHash = createHash("sha256");
   readonly #changedLeases: ColumnRows[] = [];
   #hasAllLeases = false;
 
-  /** Differs if users, roles, quotas, alarms, members or the compact revision do. */
+  /** A hash that changes whenever users, roles, quotas, alarms, members or the compact revision change. */
   get metaDigest(): string {
-    return this.#meta.copy().digest("hex");
+    return this.#metaHash.copy().digest("hex");
   }
 
   add(sections: readonly ColumnRows[]): void {
     for (const rows of sections) {
-      if (rows.column === "meta") addCompared(this.#meta, rows.column, rows.keys, rows.values);
+      if (rows.column === "meta") hashComparableRows(this.#metaHash, rows.column, rows.keys, rows.values);
       if (rows.column === CHANGED_LEASES) this.#changedLeases.push(rows);
       if (rows.column === "lease") this.#hasAllLeases = true;
     }
   }
 
-  /** True if a lease was granted or has ended after this entry, or if the member couldn't tell. */
+  /** True if a lease was granted or has ended after this log index. Also true if the member sent all leases because it didn't know which had changed. */
   changesLeases(afterIndex: number): boolean {
     return this.#hasAllLeases || this.#changedLeases.some((rows) => grantsOrEndsLease(rows, afterIndex));
   }
 }
 
-function addCompared(
+function hashComparableRows(
   hash: Hash,
   column: StateColumn,
   keys: ColumnRows["keys"],

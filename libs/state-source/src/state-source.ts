@@ -17,7 +17,7 @@ import {
 import { StateChunks, type StateChunksOptions } from "./state-chunks";
 
 export interface StateSourceOptions {
-  /** The cluster to read; `undefined`: the only one that answers. */
+  /** The id of the cluster to read. If `undefined`, exactly one cluster must respond, and that cluster is read. */
   readonly clusterId: bigint | undefined;
   readonly bytesPerSecondMax: number;
 }
@@ -51,7 +51,7 @@ export class StateSource {
   ) {}
 
   /**
-   * The status of all members that answer.
+   * Discovers the cluster's members, and returns the status of each member that responds.
    *
    * @throws {NoSourceError} No member answers.
    * @throws {TwoClustersError}
@@ -67,13 +67,13 @@ export class StateSource {
     );
     const { clusterId } = this.options;
     const statuses = responses.filter((status) => status !== undefined);
-    const own = statuses.filter((status) => clusterId === undefined || status.clusterId === clusterId);
-    const clusters = new Set(own.map((status) => status.clusterId));
-    if (clusters.size > 1)
+    const targetClusterStatuses = statuses.filter((status) => clusterId === undefined || status.clusterId === clusterId);
+    const clusterIds = new Set(targetClusterStatuses.map((status) => status.clusterId));
+    if (clusterIds.size > 1)
       throw new TwoClustersError(
-        `Members of several clusters answer: ${[...clusters].map(hexId).join(", ")}`,
+        `Members of several clusters answer: ${[...clusterIds].map(hexId).join(", ")}`,
       );
-    if (own.length > 0) return own;
+    if (targetClusterStatuses.length > 0) return targetClusterStatuses;
     if (statuses.length === 0) throw new NoSourceError("No member of the cluster answers");
     throw new NoSourceError(
       `Only members of another cluster answer: ${[...new Set(statuses.map((status) => hexId(status.clusterId)))].join(", ")}`,
@@ -81,13 +81,12 @@ export class StateSource {
   }
 
   /**
-   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among them the
-   * one that is furthest ahead.
+   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among the followers the one with the highest applied index.
    *
-   * @param members From a recent {@link survey}.
-   * @param appliedIndex Members that have not applied this entry come last.
+   * @param members The statuses from a recent {@link survey}.
+   * @param appliedIndex Members that have not applied this log index are tried last.
    * @throws {NoSourceError} No member can be read.
-   * @throws {BusySourceError}
+   * @throws {BusySourceError} No member can be read, and at least one has too many open views.
    */
   async open(
     members: readonly NodeStatus[],
@@ -96,7 +95,7 @@ export class StateSource {
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<OpenStateView> {
     const reasons: string[] = [];
-    let isBusy = false;
+    let isAnyMemberBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
       const transfer = this.dependencies.randomTransferId();
       const options = {
@@ -110,17 +109,17 @@ export class StateSource {
       const response = await chunks.open();
       if (response === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
       chunks[Symbol.dispose]();
-      isBusy ||= response === "busy";
+      isAnyMemberBusy ||= response === "busy";
       reasons.push(`${hexId(member.memberId)} is ${response}`);
     }
-    const unhealthy = members
+    const unhealthyReasons = members
       .filter((member) => !isHealthy(member))
       .map(({ memberId }) => `${hexId(memberId)} is not sound`);
-    const text = `No member can be read from: ${[...reasons, ...unhealthy].join(", ")}`;
-    throw isBusy ? new BusySourceError(text) : new NoSourceError(text);
+    const message = `No member can be read from: ${[...reasons, ...unhealthyReasons].join(", ")}`;
+    throw isAnyMemberBusy ? new BusySourceError(message) : new NoSourceError(message);
   }
 
-  /** HashKV of a member up to `revision`; `undefined` if it can't compute it or doesn't answer in time. */
+  /** Requests a member's HashKV up to `revision`. Resolves to `undefined` if the member can't compute the hash or doesn't respond in time. */
   hashKv(
     member: MemberId,
     revision: number,
@@ -136,10 +135,7 @@ export class StateSource {
     });
   }
 
-  /**
-   * Asks all members who the leader is, and returns those that answer, with their lineages. Asks again until
-   * at least one does.
-   */
+  /** Broadcasts a "who is the leader" query until at least one member responds. Returns the responding members, each with its lineage (the identity of its cluster and of the clusters that this cluster replaces). */
   async #discoverMembers(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
     const { transport, subjects, clock } = this.dependencies;
     const lineagesByMember = new Map<MemberId, LeaderNotice["lineage"]>();
@@ -170,11 +166,11 @@ export class StateSource {
    */
   status(member: MemberId, query = "{}"): Promise<StatusWithBackups | undefined> {
     const { transport, subjects } = this.dependencies;
-    const question = encodeNodeQuery({ kind: "backups", query });
+    const request = encodeNodeQuery({ kind: "backups", query });
     return new Promise((resolve) => {
       transport.request(
         subjects.node(member, "status"),
-        question,
+        request,
         { timeoutMs: STATUS_TIMEOUT_MS },
         (result) => {
           resolve(
@@ -188,10 +184,10 @@ export class StateSource {
   }
 }
 
-/** The readable members, the best first. Learners come last because they are usually behind. */
-export function readableMembers(members: readonly NodeStatus[], wantedIndex = 0): NodeStatus[] {
+/** Returns the healthy members, ordered by how suitable they are to read from. Learners come after voters because they usually lag. */
+export function readableMembers(members: readonly NodeStatus[], requiredAppliedIndex = 0): NodeStatus[] {
   const rank = ({ memberId, leader, members: memberList, appliedIndex }: NodeStatus): number => {
-    if (appliedIndex < wantedIndex) return 3;
+    if (appliedIndex < requiredAppliedIndex) return 3;
     const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
     return ranks[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
@@ -208,12 +204,12 @@ export class NoSourceError extends Error {
   readonly code = "no-source";
 }
 
-/** A member can be read once one of its other backups has ended. */
+/** No member can be read now, but a busy member can be read once one of its other backups has ended. */
 export class BusySourceError extends NoSourceError {
   override readonly name = "BusySourceError";
 }
 
-/** Members of two clusters answer under the same name. */
+/** Members of two different clusters respond under the same cluster name. */
 export class TwoClustersError extends Error {
   override readonly name = "TwoClustersError";
   readonly code = "two-clusters";

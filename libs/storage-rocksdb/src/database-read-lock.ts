@@ -1,13 +1,13 @@
-/** No database is open for the reader. */
+/** A state of the read lock: no database is open for the reader. */
 export const CLOSED = 0;
 export const OPEN = 1;
-/** The reader is using the database, so it must not be closed. */
+/** A state of the read lock: the reader thread is using the database, so the database must not be closed. */
 const READING = 2;
 
 const STATE_INDEX = 0;
 const GENERATION_INDEX = 1;
 
-/** An open database. */
+/** An open database, as the reader thread sees it. */
 export interface SharedDatabase {
   /** Rises each time a database is opened. */
   readonly generation: number;
@@ -21,7 +21,7 @@ export interface SharedDatabase {
  * use shared memory for this.
  */
 export class DatabaseReadLock {
-  readonly #cells: Int32Array<SharedArrayBuffer>;
+  readonly #stateAndGeneration: Int32Array<SharedArrayBuffer>;
   readonly #handle: BigInt64Array<SharedArrayBuffer>;
 
   /**
@@ -30,32 +30,31 @@ export class DatabaseReadLock {
    * @param memory The memory of the lock in another thread.
    */
   constructor(readonly memory = new SharedArrayBuffer(16)) {
-    this.#cells = new Int32Array(memory, 0, 2);
+    this.#stateAndGeneration = new Int32Array(memory, 0, 2);
     this.#handle = new BigInt64Array(memory, 8, 1);
   }
 
   open(handle: bigint): void {
     Atomics.store(this.#handle, 0, handle);
-    Atomics.add(this.#cells, GENERATION_INDEX, 1);
-    Atomics.store(this.#cells, STATE_INDEX, OPEN);
+    Atomics.add(this.#stateAndGeneration, GENERATION_INDEX, 1);
+    Atomics.store(this.#stateAndGeneration, STATE_INDEX, OPEN);
   }
 
   /**
-   * Must be called before the database is closed, from any thread. Waits for the reader, however long its
-   * read takes. Idempotent.
+   * Must be called before the database is closed, from any thread. Waits until the reader has finished its current read. Idempotent.
    *
-   * @param waitMsMax Only for the thread that calls `readerEnded`, because it can't do that while it waits.
+   * @param waitMsMax Limits the wait. Only the thread that calls `readerEnded` needs a limit, because that thread can't call `readerEnded` while it waits.
    */
   close(waitMsMax = Number.POSITIVE_INFINITY): void {
-    while (Atomics.compareExchange(this.#cells, STATE_INDEX, OPEN, CLOSED) === READING) {
-      if (Atomics.wait(this.#cells, STATE_INDEX, READING, waitMsMax) === "timed-out") return;
+    while (Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, OPEN, CLOSED) === READING) {
+      if (Atomics.wait(this.#stateAndGeneration, STATE_INDEX, READING, waitMsMax) === "timed-out") return;
     }
   }
 
-  /** Must be called when the reader's thread has ended. It may have been killed within a read. */
+  /** Releases the reader's lock. Must be called when the reader's thread has ended, because the thread may have been killed during a read. */
   readerEnded(): void {
-    Atomics.compareExchange(this.#cells, STATE_INDEX, READING, OPEN);
-    Atomics.notify(this.#cells, STATE_INDEX);
+    Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, READING, OPEN);
+    Atomics.notify(this.#stateAndGeneration, STATE_INDEX);
   }
 
   /**
@@ -64,15 +63,15 @@ export class DatabaseReadLock {
    * @returns `undefined` if no database is open. Otherwise `leave` must follow soon.
    */
   enter(): SharedDatabase | undefined {
-    if (Atomics.compareExchange(this.#cells, STATE_INDEX, OPEN, READING) !== OPEN) return undefined;
+    if (Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, OPEN, READING) !== OPEN) return undefined;
     return {
-      generation: Atomics.load(this.#cells, GENERATION_INDEX),
+      generation: Atomics.load(this.#stateAndGeneration, GENERATION_INDEX),
       handle: Atomics.load(this.#handle, 0),
     };
   }
 
   leave(): void {
-    Atomics.store(this.#cells, STATE_INDEX, OPEN);
-    Atomics.notify(this.#cells, STATE_INDEX);
+    Atomics.store(this.#stateAndGeneration, STATE_INDEX, OPEN);
+    Atomics.notify(this.#stateAndGeneration, STATE_INDEX);
   }
 }

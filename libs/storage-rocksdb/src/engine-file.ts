@@ -21,30 +21,30 @@ const PROGRAM_DIRECTORY = __dirname.replace(
 );
 
 /**
- * Returns the module with RocksDB's binding for this processor. Threads that start later inherit the choice.
+ * Returns the path of the native module with RocksDB's binding for this processor. Threads that start later inherit the choice.
  *
- * @throws {Error} There is none, and none can be compiled.
+ * @throws {Error} No module exists for this processor, and none can be compiled.
  */
 export function engineFile(): string {
-  const file = (getEnvironmentData(ENGINE_FILE_KEY) as string | undefined) ?? chooseFile();
+  const file = (getEnvironmentData(ENGINE_FILE_KEY) as string | undefined) ?? chooseEngineFile();
   setEnvironmentData(ENGINE_FILE_KEY, file);
   return file;
 }
 
-function chooseFile(): string {
+function chooseEngineFile(): string {
   const { platform, arch } = process;
   if (platform !== "linux") return prebuiltEnginePath();
   if (arch !== "x64" && arch !== "arm64") throw new Error(`it needs x86-64 or arm64, and this is ${arch}`);
-  // A C library that can't tell the level is too old for every engine, and the loader says so.
-  const level = arch === "x64" ? (processorLevel() ?? "avx2") : undefined;
-  if (level === "older")
+  // If glibc can't report the processor's feature level, it is too old for every build of RocksDB. The dynamic loader then reports that error.
+  const featureLevel = arch === "x64" ? (processorLevel() ?? "avx2") : undefined;
+  if (featureLevel === "older")
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  // This comes first, because an archive has the binding's package too, but without its prebuilt file.
+  // A shipped engine file is checked first, because a release archive also contains the binding's npm package, but without the package's prebuilt file.
   if (existsSync(shippedEnginePath(arch))) return shippedEnginePath(arch);
-  if (level !== "avx2") return portableEnginePath(arch);
-  return existsSync(shippedEnginePath(level)) ? shippedEnginePath(level) : prebuiltEnginePath();
+  if (featureLevel !== "avx2") return portableEnginePath(arch);
+  return existsSync(shippedEnginePath(featureLevel)) ? shippedEnginePath(featureLevel) : prebuiltEnginePath();
 }
 
 function shippedEnginePath(processor: Architecture | "avx2"): string {
@@ -56,10 +56,7 @@ function prebuiltEnginePath(): string {
   return join(fetchBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
-/**
- * Returns the path of the portable engine, and compiles it if need be. An installed package keeps a copy,
- * because its service may run as another user, without a cache.
- */
+/** Returns the path of the portable engine (RocksDB built without AVX2), and compiles it if necessary. An installed npm package gets a copy of the file, because the service may run as another user, who lacks the cached build. */
 function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
   if (!PROGRAM_DIRECTORY.includes("/node_modules/")) return file;
@@ -68,7 +65,7 @@ function portableEnginePath(architecture: Architecture): string {
     writeFileSync(temporaryPath, readFileSync(file), { flush: true });
     renameSync(temporaryPath, shippedEnginePath(architecture));
   } catch {
-    // The package belongs to another user.
+    // The package directory belongs to another user, so no copy is stored there.
   }
   return file;
 }

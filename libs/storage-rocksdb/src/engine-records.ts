@@ -6,7 +6,7 @@ export interface Manifest {
   readonly databaseId: string | undefined;
   /** Files with this number or a higher one were created after the manifest's last edit. */
   readonly nextFile: number;
-  /** The sequence number of the last write before that edit. */
+  /** The sequence number of the last write before the manifest's last edit. */
   readonly lastSequence: number;
   /** RocksDB doesn't replay logs with a lower number. */
   readonly oldestLog: number;
@@ -24,11 +24,11 @@ const TAG = {
   lastColumn: 203,
   databaseId: 8193,
 } as const;
-/** An edit has these fields before all others. */
-const FIRST_TAGS: readonly number[] = Object.values(TAG);
-const DELETED_TABLE = 6;
-const NEW_TABLE = 103;
-const END_OF_TABLE = 1;
+/** The tags of the fields that come first in a manifest edit, before the deleted and the new tables. */
+const LEADING_FIELD_TAGS: readonly number[] = Object.values(TAG);
+const TAG_DELETED_TABLE = 6;
+const TAG_NEW_TABLE = 103;
+const TAG_END_OF_TABLE = 1;
 
 /** Accumulates a manifest's edits into the state that they describe. */
 export class ManifestReader implements Manifest {
@@ -57,13 +57,13 @@ export class ManifestReader implements Manifest {
       const tag = readVarint();
       if (tag === TAG.databaseId) this.databaseId = readBytes().toString("latin1");
       else if (tag === TAG.comparator) readBytes();
-      else if (FIRST_TAGS.includes(tag)) this.#updateMaximum(tag, readVarint());
-      else if (tag === DELETED_TABLE) this.tables.delete(readTableName());
-      else if (tag === NEW_TABLE) {
+      else if (LEADING_FIELD_TAGS.includes(tag)) this.#updateMaximum(tag, readVarint());
+      else if (tag === TAG_DELETED_TABLE) this.tables.delete(readTableName());
+      else if (tag === TAG_NEW_TABLE) {
         this.tables.add(readTableName());
-        // Its size, its first and last key, and its first and last sequence number.
-        for (const skip of [readVarint, readBytes, readBytes, readVarint, readVarint]) skip();
-        while (readVarint() > END_OF_TABLE) readBytes();
+        // Skips the table's size, first and last key, and first and last sequence number.
+        for (const skipField of [readVarint, readBytes, readBytes, readVarint, readVarint]) skipField();
+        while (readVarint() > TAG_END_OF_TABLE) readBytes();
       } else return; // all other fields follow the tables
     }
   }
@@ -85,19 +85,18 @@ export function parseManifest(file: Buffer): Manifest | undefined {
   return manifest.nextFile > 0 ? manifest : undefined;
 }
 
-/** A batch begins with the sequence number of its first write. The number of its writes follows. */
+/** The size of the sequence number at the start of a RocksDB write batch. The batch's count of writes follows it. */
 const SEQUENCE_BYTES = 8;
 
 /**
- * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for a log
- * without writes.
+ * Returns the sequence number of a write-ahead log's first write (`first`), and the sequence number after its last write (`next`). Both are 0 for a log without writes.
  *
  * @returns `undefined` if the file is corrupt.
  */
 export function readSequenceRange(
   log: Buffer,
 ): { readonly first: number; readonly next: number } | undefined {
-  // An open that finds a corrupt log writes an empty batch, whose sequence number may go back.
+  // Ignores empty batches. When RocksDB finds a corrupt log at startup, it writes an empty batch whose sequence number may be lower than earlier ones.
   const batches = parseRecords(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
   const first = batches[0];

@@ -2,28 +2,24 @@ import type * as binding from "@nxtedition/rocksdb/binding";
 import { engineFile } from "./engine-file";
 import { toEngineLoadError } from "./native-errors";
 
-let loaded: typeof binding | undefined;
+let loadedBinding: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
 
-/**
- * Counts this thread's calls of the engine in `cell`. Another thread can tell from it that a long job goes
- * on.
- */
+/** Makes this thread count its calls of RocksDB in the shared counter `cell`. Another thread can watch the counter to see that a long job still makes progress. */
 export function countEngineCalls(cell: Int32Array): void {
   callCounter = cell;
 }
 
 /**
- * Returns RocksDB's binding. It is loaded at its first use, so commands without a database also run where the
- * system's libraries are too old for it.
+ * Returns RocksDB's binding. The binding is loaded on first use, so that commands without a database also run where the system's libraries are too old for RocksDB.
  *
- * @throws {StorageOpenError} It can't be loaded.
+ * @throws {StorageOpenError} The binding can't be loaded.
  */
 export function engine(): typeof binding {
   callCounter[0]! += 1;
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
-    return (loaded ??= require(engineFile()) as typeof binding);
+    return (loadedBinding ??= require(engineFile()) as typeof binding);
   } catch (cause) {
     throw toEngineLoadError(cause);
   }

@@ -6,10 +6,7 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/**
- * The name of a marker file that exists during a flush that saves rows. Columns are flushed one by one, so
- * after a crash some would have rows that others lack.
- */
+/** The name of a marker file that exists during a rescue: an emergency flush of the rows whose write-ahead log was lost. Columns are flushed one by one, so after a crash during a rescue they would be inconsistent. */
 const RESCUE_FILE = "RESCUING";
 const RESCUE_MS_MAX = 120_000;
 const RESCUE_POLL_MS = 10;
@@ -17,25 +14,19 @@ const RESCUE_POLL_MS = 10;
 export interface GuardedDatabase {
   /** The number of the oldest write-ahead log that has unflushed rows. */
   readonly oldestNeededWal: () => number;
-  /**
-   * Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. Writes through
-   * `guardWrite`.
-   */
+  /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. The writes that trigger the flush go through `guardWrite`. */
   readonly startFlush: () => void;
   readonly warn: (text: string) => void;
 }
 
-/**
- * Protects an open database from other programs that delete its files. It saves the rows if it can, and
- * throws if it can't.
- */
+/** Protects an open database from other programs that delete its files. The guard restores the files or flushes the affected rows, and throws if neither is possible. */
 export class FileGuard {
-  readonly #wals: WalGuard;
+  readonly #walGuard: WalGuard;
   readonly #neededFiles: NeededFiles;
   #isRescuing = false;
 
   static beforeOpen(directory: string, warn: GuardedDatabase["warn"]): void {
-    restoreWals(directory, (path) => warn(restoredText(path)));
+    restoreWals(directory, (path) => warn(formatWalRestoredWarning(path)));
   }
 
   constructor(
@@ -43,46 +34,46 @@ export class FileGuard {
     private readonly database: GuardedDatabase,
   ) {
     if (existsSync(join(directory, RESCUE_FILE))) {
-      const why = `the file ${RESCUE_FILE} shows that another program destroyed a write-ahead log, and that not all its data were saved`;
-      throw Object.assign(new Error(why), { code: "LEVEL_CORRUPTION" });
+      const reason = `the file ${RESCUE_FILE} shows that another program destroyed a write-ahead log, and that not all its data were saved`;
+      throw Object.assign(new Error(reason), { code: "LEVEL_CORRUPTION" });
     }
     this.#neededFiles = new NeededFiles(directory);
-    this.#wals = new WalGuard(directory, {
+    this.#walGuard = new WalGuard(directory, {
       oldestNeededWal: database.oldestNeededWal,
-      onRestored: (path) => database.warn(restoredText(path)),
+      onRestored: (path) => database.warn(formatWalRestoredWarning(path)),
     });
   }
 
-  /** Runs one write of the engine. Returns only if the next start would find that write. */
+  /** Runs one write to RocksDB. Returns only if the write would survive a restart, and throws otherwise. */
   guardWrite(write: () => void): void {
-    this.#wals.beforeWrite();
+    this.#walGuard.beforeWrite();
     write();
     try {
-      this.#wals.afterWrite();
+      this.#walGuard.afterWrite();
     } catch (error) {
-      this.#assertComplete(); // its error tells more
+      this.#assertNoFileMissing(); // if a needed file is missing, this error is more informative
       throw error;
     }
-    this.#rescue();
+    this.#rescueUnloggedRows();
   }
 
   /** Checks all files, also those that a write doesn't touch. */
   check(): void {
     try {
-      this.#assertComplete();
-      this.#wals.check();
+      this.#assertNoFileMissing();
+      this.#walGuard.check();
     } catch (error) {
-      // Clients may hold all descriptors for a while. That says nothing about the files.
+      // Client connections may use up all file descriptors for a while. That doesn't mean that a database file is lost.
       if (!hasErrorCode(error, ["EMFILE", "ENFILE"])) throw error;
     }
-    this.#rescue();
+    this.#rescueUnloggedRows();
   }
 
   whenIdle(): Promise<void> {
-    return this.#wals.whenIdle();
+    return this.#walGuard.whenIdle();
   }
 
-  #assertComplete(): void {
+  #assertNoFileMissing(): void {
     const path = this.#neededFiles.findMissing();
     if (path !== undefined)
       throw new Error(
@@ -90,25 +81,23 @@ export class FileGuard {
       );
   }
 
-  /**
-   * Saves the rows of lost write-ahead logs. It blocks the thread, so that nothing is acknowledged meanwhile.
-   */
-  #rescue(): void {
-    if (this.#isRescuing || !this.#wals.needsFlush) return;
+  /** Flushes the rows whose write-ahead logs were lost. Blocks the thread, so that no write is acknowledged meanwhile. */
+  #rescueUnloggedRows(): void {
+    if (this.#isRescuing || !this.#walGuard.needsFlush) return;
     const deadline = performance.now() + RESCUE_MS_MAX;
-    retryUntil(deadline, () => this.#assertComplete());
+    retryUntil(deadline, () => this.#assertNoFileMissing());
     this.#isRescuing = true;
     const problem = `another program truncated or deleted a write-ahead log in ${this.directory}`;
     const markerPath = join(this.directory, RESCUE_FILE);
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
     // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy
     // another log meanwhile.
-    for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
+    for (let intactWalAtFlushStart = 0; this.#walGuard.needsFlush; retryUntil(deadline, () => this.#walGuard.check())) {
       if (performance.now() > deadline)
         throw new Error(`${problem}, and its data could not be saved in time`);
-      if (flushFrom === this.#wals.firstIntactWal && flushFrom !== Infinity) pause();
+      if (intactWalAtFlushStart === this.#walGuard.firstIntactWal && intactWalAtFlushStart !== Infinity) pause();
       else {
-        flushFrom = this.#wals.firstIntactWal;
+        intactWalAtFlushStart = this.#walGuard.firstIntactWal;
         this.database.startFlush();
       }
     }
@@ -119,9 +108,7 @@ export class FileGuard {
   }
 }
 
-/**
- * Waits out a lack of descriptors or disk space, because giving up loses the rows that are only in memory.
- */
+/** Retries `step` until the deadline while file descriptors or disk space are lacking. Giving up would lose the rows that are only in memory. */
 function retryUntil(deadline: number, step: () => void): void {
   for (;;) {
     try {
@@ -139,6 +126,6 @@ function pause(): void {
   Atomics.wait(neverWoken, 0, 0, RESCUE_POLL_MS);
 }
 
-function restoredText(path: string): string {
+function formatWalRestoredWarning(path: string): string {
   return `another program deleted or moved the write-ahead log ${path}. It was restored`;
 }

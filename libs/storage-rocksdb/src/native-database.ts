@@ -37,8 +37,7 @@ const FILE_CHECK_MS = 1000;
 let warn: (text: string) => void = () => undefined;
 
 /**
- * Checks the files of this thread's databases regularly. Without it, only writes, opening and closing check
- * them. A loss that can't be repaired is an uncaught `StorageWriteError`, which ends the thread.
+ * Starts a regular check of the files of this thread's databases. Otherwise the files are checked only on a write, on opening and on closing. A loss that can't be repaired throws an uncaught `StorageWriteError`, which ends the thread.
  *
  * @param listener Is called when another program has changed a file.
  */
@@ -47,8 +46,8 @@ export function watchDatabaseFiles(listener: (text: string) => void): void {
   setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_MS).unref();
 }
 
-/** For the column `default`, which RocksDB requires and nothing here uses, and for the database itself. */
-const UNUSED_COLUMN: binding.ColumnOptions = {
+/** Minimal options for the column `default`, which RocksDB requires although this class doesn't use it. They also serve as the database-wide options. */
+const UNUSED_COLUMN_OPTIONS: binding.ColumnOptions = {
   cacheSize: 64 * 1024,
   cacheIndexAndFilterBlocks: false,
   memtableMemoryBudget: 256 * 1024,
@@ -60,16 +59,10 @@ const CACHED_SCAN_ROWS_MAX = 1_000;
 /** Memory limit for one chunk of a scan. The last row may exceed it. */
 const CHUNK_BYTES_MAX = 512 * 1024;
 
-/**
- * For each table that a long scan has open. RocksDB's own read-ahead is three times slower on a cold disk,
- * and more gains nothing. A scan that seeks may need only one row of each read.
- */
+/** The read-ahead size for each SST file that a long scan has open. RocksDB's default read-ahead is three times slower on a cold disk, and larger sizes gain nothing. A scan that seeks gets less, because it may need only one row of each read. */
 const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
 
-/**
- * The key under which padding is written to force a flush. Any key will do, because each batch of padding
- * restores its row.
- */
+/** The key under which padding (filler data) is written to fill the memtables and so force a flush. Any key will do, because each batch of padding also restores the key's original value. */
 const PADDING_KEY = Uint8Array.of(0);
 /** A column's memtable budget is divided into this many chunks of padding. */
 const PADDING_CHUNKS_PER_BUDGET = 64;
@@ -81,7 +74,7 @@ const PADDING_CHUNKS_PER_FLUSH = 40;
 /** The smallest chunk of padding. RocksDB makes no memtable smaller than 64 KiB. */
 const PADDING_CHUNK_BYTES_MIN = 4096;
 
-/** Changes that are already in native memory and are applied by `write`. */
+/** A RocksDB write batch: changes that are already in native memory, and that `write` applies. */
 export type NativeBatch = binding.BatchHandle;
 
 /**
@@ -98,16 +91,13 @@ export class NativeDatabase {
     { readonly column: binding.ColumnHandle; readonly valueEncoding: "buffer" }
   >;
   /** Empty batches for reuse. The garbage collector doesn't know how much memory a native batch holds. */
-  readonly #batches: NativeBatch[] = [];
+  readonly #freeBatches: NativeBatch[] = [];
   readonly #iterators = new Set<NativeIterator>();
-  #open = true;
+  #isOpen = true;
   #writeFailure: unknown;
-  #closed: Promise<void> | undefined;
+  #closePromise: Promise<void> | undefined;
   #readLock: DatabaseReadLock | undefined;
-  /**
-   * Protects the database's files from other programs. Only the thread that opened the database has a guard,
-   * and may write.
-   */
+  /** Protects the database's files from other programs. Only the thread that opened the database has a guard, and only that thread may write. */
   #guard: FileGuard | undefined;
 
   private constructor(
@@ -130,48 +120,45 @@ export class NativeDatabase {
    */
   static async open(options: NativeDatabaseOptions): Promise<NativeDatabase> {
     const { directory, createIfMissing, parallelism, readLock } = options;
-    engine(); // its error is not about this directory
-    let opened: NativeDatabase | undefined;
+    engine(); // loads the binding outside the `try`, because a load error is not about this directory
+    let openedDatabase: NativeDatabase | undefined;
     try {
       if (createIfMissing) await makeDirectory(directory);
       FileGuard.beforeOpen(directory, warn);
-      const repair = repairOverlaidCopy(directory);
-      if (typeof repair === "object")
-        throw Object.assign(new Error(repair.refusal), { code: "LEVEL_CORRUPTION" });
+      const repairResult = repairOverlaidCopy(directory);
+      if (typeof repairResult === "object")
+        throw Object.assign(new Error(repairResult.refusal), { code: "LEVEL_CORRUPTION" });
       const database = engine().db_init(directory);
       const columns = await new Promise<Readonly<Record<string, binding.ColumnHandle>>>((resolve, reject) => {
         engine().db_open(
           database,
           {
-            ...UNUSED_COLUMN,
+            ...UNUSED_COLUMN_OPTIONS,
             createIfMissing,
             parallelism,
-            // It costs more time than it saves, and `checkWal` couldn't read the records.
+            // WAL compression costs more time than it saves, and `checkWal` couldn't read compressed records.
             walCompression: false,
-            columns: { default: UNUSED_COLUMN, ...options.columns },
+            columns: { default: UNUSED_COLUMN_OPTIONS, ...options.columns },
           },
           (error, handles) => (error ? reject(error) : resolve(handles)),
         );
       });
-      opened = new NativeDatabase(directory, database, columns);
-      opened.#guard = new FileGuard(directory, {
+      openedDatabase = new NativeDatabase(directory, database, columns);
+      openedDatabase.#guard = new FileGuard(directory, {
         oldestNeededWal: () => Number(engine().db_get_property(database, "rocksdb.min-log-number-to-keep")),
-        startFlush: opened.#startFlush.bind(opened, options.columns),
+        startFlush: openedDatabase.#startFlush.bind(openedDatabase, options.columns),
         warn,
       });
-      opened.#readLock = readLock;
+      openedDatabase.#readLock = readLock;
       readLock?.open(engine().db_get_handle(database));
-      return opened;
+      return openedDatabase;
     } catch (error) {
-      await opened?.close();
+      await openedDatabase?.close();
       throw toOpenError(directory, error);
     }
   }
 
-  /**
-   * Uses a database that another thread has open. Only that thread may close it, after this object is no
-   * longer used.
-   */
+  /** Attaches to a database that another thread has opened. Only the opening thread may close the database, and only once this object is no longer used. */
   static attach(handle: bigint): NativeDatabase {
     const database = engine().db_init(handle);
     const columns = engine().db_open(database, {}, () => undefined);
@@ -229,17 +216,17 @@ export class NativeDatabase {
         asyncIO: !usesLoad && expectedRows !== Infinity,
         ...(expectedRows === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });
-      const opened = new NativeIterator(
+      const nativeIterator = new NativeIterator(
         { from, to, reverse, expect: expectedRows, seeksBack, usesLoad },
         iterator,
         {
           directory: this.directory,
           assertOpen: () => this.#assertOpen(),
-          onClosed: (closed) => this.#iterators.delete(closed),
+          onClosed: (closedIterator) => this.#iterators.delete(closedIterator),
         },
       );
-      this.#iterators.add(opened);
-      return opened;
+      this.#iterators.add(nativeIterator);
+      return nativeIterator;
     } catch (error) {
       throw toReadError(this.directory, error);
     }
@@ -276,12 +263,12 @@ export class NativeDatabase {
     }
   }
 
-  /** A new batch. Return it with `write` or `drop`. */
+  /** Returns an empty batch from the pool. The caller must give the batch back by passing it to `write` or `drop`. */
   batch(): NativeBatch {
-    return this.#batches.pop() ?? engine().batch_init();
+    return this.#freeBatches.pop() ?? engine().batch_init();
   }
 
-  /** Adds a put to the batch. It copies key and value. */
+  /** Adds a put to the batch. The key and the value are copied. */
   put(batch: NativeBatch, column: string, key: Uint8Array, value: Uint8Array): void {
     engine().batch_put(batch, key, value, this.#column(column));
   }
@@ -291,10 +278,10 @@ export class NativeDatabase {
   }
 
   /**
-   * Applies all operations of a batch in order, or none.
+   * Applies all operations of a batch atomically, in order.
    *
-   * @param sync Returns only after the write-ahead log was synced.
-   * @throws {StorageWriteError} Every later write throws it too, until the database is opened again.
+   * @param sync If true, returns only after the write-ahead log was synced.
+   * @throws {StorageWriteError} The write failed. Every later write fails too, until the database is opened again.
    */
   write(batch: NativeBatch, sync: boolean): void {
     this.#assertWritable();
@@ -311,7 +298,7 @@ export class NativeDatabase {
   /** Drops the operations of a batch. */
   drop(batch: NativeBatch): void {
     engine().batch_clear(batch);
-    this.#batches.push(batch);
+    this.#freeBatches.push(batch);
   }
 
   /** Deletes [from, to) at once, without a sync. The time doesn't depend on the number of rows. */
@@ -333,7 +320,7 @@ export class NativeDatabase {
    * @throws {StorageWriteError} A file is lost for good. Every later write throws it too.
    */
   checkFiles(): void {
-    if (!this.#open || this.#writeFailure !== undefined) return;
+    if (!this.#isOpen || this.#writeFailure !== undefined) return;
     try {
       this.#guard?.check();
     } catch (error) {
@@ -342,21 +329,18 @@ export class NativeDatabase {
     }
   }
 
-  /**
-   * Starts a flush of all columns. The binding has no call for a flush, so this fills the memtables with
-   * padding. No reader sees it, and the flush drops it.
-   */
+  /** Starts a flush of all columns. The binding has no flush function, so this fills the memtables with padding until RocksDB flushes them. The padding is overwritten in the same batch, so no reader sees it and the flush drops it. */
   #startFlush(columns: NativeDatabaseOptions["columns"]): void {
     for (const [column, { memtableMemoryBudget }] of Object.entries(columns)) {
       const padding = new Uint8Array(
         Math.max(PADDING_CHUNK_BYTES_MIN, Math.ceil(memtableMemoryBudget / PADDING_CHUNKS_PER_BUDGET)),
       );
-      const [value] = this.getMany(column, [PADDING_KEY]);
+      const [originalValue] = this.getMany(column, [PADDING_KEY]);
       for (let chunk = 0; chunk < PADDING_CHUNKS_PER_FLUSH; chunk += 1) {
         const batch = this.batch();
         this.put(batch, column, PADDING_KEY, padding);
-        if (value === undefined) this.del(batch, column, PADDING_KEY);
-        else this.put(batch, column, PADDING_KEY, value);
+        if (originalValue === undefined) this.del(batch, column, PADDING_KEY);
+        else this.put(batch, column, PADDING_KEY, originalValue);
         this.write(batch, false);
       }
     }
@@ -364,8 +348,8 @@ export class NativeDatabase {
 
   /** Syncs and closes. Other calls throw from now on. Every call returns the same promise. */
   close(): Promise<void> {
-    this.#closed ??= this.#close();
-    return this.#closed;
+    this.#closePromise ??= this.#close();
+    return this.#closePromise;
   }
 
   closeIterators(): void {
@@ -374,15 +358,15 @@ export class NativeDatabase {
 
   async #close(): Promise<void> {
     try {
-      this.checkFiles(); // closing drops the memtables
+      this.checkFiles(); // last chance to save rows whose WAL was lost: closing drops the memtables
     } catch (error) {
       warn(messageOf(error));
     }
-    this.#open = false;
+    this.#isOpen = false;
     this.#readLock?.close();
-    // The binding would close them on another thread while the garbage collector may free them on this one.
+    // Close the iterators here. The binding would close them on another thread, while the garbage collector may free them on this thread.
     this.closeIterators();
-    // An iterator that is loading ends only after its read.
+    // An iterator with an asynchronous read in progress is closed only after that read.
     for (const iterator of [...this.#iterators]) await iterator.loading;
     try {
       await new Promise<void>((resolve, reject) => {
@@ -404,7 +388,7 @@ export class NativeDatabase {
   }
 
   #assertOpen(): void {
-    if (!this.#open)
+    if (!this.#isOpen)
       throw new StorageClosedError(`Cannot use the database in ${this.directory}: it is closed`);
   }
 

@@ -9,7 +9,7 @@ import {
   StorageWriteError,
 } from "@quorate/storage";
 
-const DISK_FULL = /no space left|ENOSPC|disk quota|EDQUOT/i;
+const DISK_FULL_PATTERN = /no space left|ENOSPC|disk quota|EDQUOT/i;
 
 /** The error for a database that can't be opened, with advice. */
 export function toOpenError(directory: string, cause: unknown): StorageError {
@@ -24,7 +24,7 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
     case "LEVEL_CORRUPTION":
       return toCorruptionError(directory, cause);
   }
-  // Another file refers to this one, so its data is lost.
+  // A missing manifest, table or log is one that another database file refers to, so data is lost.
   if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(text)) return toCorruptionError(directory, cause);
   if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(text))
     return new StorageOpenError(
@@ -37,7 +37,7 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
       { cause },
     );
   }
-  if (DISK_FULL.test(text)) return toDiskFullError(prefix, cause);
+  if (DISK_FULL_PATTERN.test(text)) return toDiskFullError(prefix, cause);
   // Opening also writes, so a failing disk doesn't mean that the stored data is corrupt.
   if (/(sync|append|write).*(input\/output error|EIO)/is.test(text)) {
     return new StorageWriteError(
@@ -70,18 +70,18 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
   return new StorageOpenError(`${prefix}: ${text}`, { cause });
 }
 
-/** The error for a binding that can't be loaded. The system's loader tells why only in its text. */
+/** Creates the error for a native binding that can't be loaded. The dynamic loader gives the reason only in its message, so the message is parsed. */
 export function toEngineLoadError(cause: unknown): StorageError {
   const text = errorMessageOf(cause).split("\n")[0]!;
   const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
-  const why =
+  const reason =
     missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
   const isLoaderError =
     missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
   const remedy = isLoaderError
     ? ". On Linux it needs glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and Ubuntu 22.04. Use such a system, or the container image"
     : "";
-  return new StorageOpenError(`Cannot load the storage engine: ${why}${remedy}`, { cause });
+  return new StorageOpenError(`Cannot load the storage engine: ${reason}${remedy}`, { cause });
 }
 
 export function toReadError(directory: string, cause: unknown): StorageError {
@@ -90,7 +90,7 @@ export function toReadError(directory: string, cause: unknown): StorageError {
 }
 
 export function toWriteError(directory: string, cause: unknown): StorageError {
-  if (DISK_FULL.test(errorMessageOf(cause)))
+  if (DISK_FULL_PATTERN.test(errorMessageOf(cause)))
     return toDiskFullError(`Cannot write to the database in ${directory}`, cause);
   return new StorageWriteError(
     `A write to the database in ${directory} failed; what is on disk is known only after a restart. (${errorMessageOf(cause)})`,

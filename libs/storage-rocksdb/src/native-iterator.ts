@@ -10,7 +10,7 @@ export interface NativeIteratorOptions {
   readonly reverse: boolean;
   /** Maximum number of rows that the caller expects to read; `undefined`: unknown. */
   readonly expect: number | undefined;
-  /** See `KeyValueScanOptions`. */
+  /** Whether the caller may seek backwards. See `KeyValueScanOptions`. */
   readonly seeksBack: boolean;
   readonly usesLoad: boolean;
 }
@@ -34,36 +34,36 @@ export class NativeIterator implements KeyValueIterator {
   readonly #options: NativeIteratorOptions;
   readonly #owner: NativeIteratorOwner;
   readonly #iterator: binding.IteratorHandle;
-  #chunkRows: number;
-  /** Keys and values alternate. `#position` is the index of the next key. */
+  #nextChunkRowCount: number;
+  /** The current chunk of rows, as alternating keys and values. `#position` is the index of the next key. */
   #chunk: readonly (Uint8Array | undefined)[] = [];
   #position = 0;
   /** There are no rows after this chunk. */
-  #finished = false;
+  #isLastChunk = false;
   #lastKey: Uint8Array | undefined;
   #closed = false;
   #loading: Promise<void> | undefined;
-  /** The error of a `load`. */
-  #failure: StorageError | undefined;
+  /** The error of a failed asynchronous `load`. The next use of the iterator throws it. */
+  #loadError: StorageError | undefined;
 
   constructor(options: NativeIteratorOptions, iterator: binding.IteratorHandle, owner: NativeIteratorOwner) {
     this.#options = options;
     this.#iterator = iterator;
     this.#owner = owner;
     const expectedRows = options.seeksBack ? 1 : (options.expect ?? FIRST_CHUNK_ROWS);
-    this.#chunkRows = Math.min(Math.max(expectedRows, 1), CHUNK_ROWS_MAX);
+    this.#nextChunkRowCount = Math.min(Math.max(expectedRows, 1), CHUNK_ROWS_MAX);
   }
 
-  /** Set while another thread reads the iterator. */
+  /** The asynchronous `load` that is in progress on a background thread, if any. */
   get loading(): Promise<void> | undefined {
     return this.#loading;
   }
 
   load(onLoaded: () => void): boolean {
     invariant(this.#options.usesLoad, "a scan says at its start that it loads");
-    if (this.#failure !== undefined) return false;
+    if (this.#loadError !== undefined) return false;
     this.#assertUsable();
-    if (this.#position < this.#chunk.length || this.#finished) return false;
+    if (this.#position < this.#chunk.length || this.#isLastChunk) return false;
     this.#loading = this.#loadChunk().then(() => {
       this.#loading = undefined;
       if (this.#closed) this.#release();
@@ -91,15 +91,15 @@ export class NativeIterator implements KeyValueIterator {
       if (!this.#isBefore(this.#chunk[this.#position]!, target)) return;
       this.#position += 2;
     }
-    if (this.#finished) return;
+    if (this.#isLastChunk) return;
     if (this.#isBeyondRange(target)) {
-      this.#finished = true;
+      this.#isLastChunk = true;
       return;
     }
     try {
       engine().iterator_seek(this.#iterator, target);
     } catch (error) {
-      this.#finished = true;
+      this.#isLastChunk = true;
       throw toReadError(this.#owner.directory, error);
     }
   }
@@ -119,7 +119,7 @@ export class NativeIterator implements KeyValueIterator {
   #loadChunk(): Promise<void> {
     return new Promise((resolve) =>
       engine().iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
-        if (error) this.#failure = toReadError(this.#owner.directory, error);
+        if (error) this.#loadError = toReadError(this.#owner.directory, error);
         else this.#setChunk(chunk);
         resolve();
       }),
@@ -129,32 +129,30 @@ export class NativeIterator implements KeyValueIterator {
   #setChunk({ rows, finished }: binding.IteratorChunk): void {
     this.#chunk = rows;
     this.#position = 0;
-    this.#finished = finished;
+    this.#isLastChunk = finished;
   }
 
   #forgetPosition(): void {
     this.#chunk = [];
     this.#position = 0;
-    this.#finished = false;
+    this.#isLastChunk = false;
     this.#lastKey = undefined;
   }
 
   #readChunk(): boolean {
-    if (this.#finished) return false;
+    if (this.#isLastChunk) return false;
     try {
-      this.#setChunk(engine().iterator_nextv_sync(this.#iterator, this.#chunkRows));
+      this.#setChunk(engine().iterator_nextv_sync(this.#iterator, this.#nextChunkRowCount));
     } catch (error) {
       this.#chunk = [];
-      this.#finished = true;
+      this.#isLastChunk = true;
       throw toReadError(this.#owner.directory, error);
     }
-    if (!this.#options.seeksBack) this.#chunkRows = Math.min(this.#chunkRows * 2, CHUNK_ROWS_MAX);
+    if (!this.#options.seeksBack) this.#nextChunkRowCount = Math.min(this.#nextChunkRowCount * 2, CHUNK_ROWS_MAX);
     return this.#chunk.length > 0;
   }
 
-  /**
-   * True if `target` is before the reader, or before the range, where the native seek would jump to the end.
-   */
+  /** True if the iterator has already passed `target`, or if `target` lies before the start of the range. In the latter case a native seek would jump to the end. */
   #isBehindPosition(target: Uint8Array): boolean {
     const { from, to, reverse } = this.#options;
     if (this.#lastKey !== undefined) return !this.#isBefore(this.#lastKey, target);
@@ -167,7 +165,7 @@ export class NativeIterator implements KeyValueIterator {
     return reverse ? compareBytes(target, from) < 0 : to !== undefined && compareBytes(target, to) >= 0;
   }
 
-  /** Compares in the direction of the scan. */
+  /** Whether key `a` comes before key `b` in the direction of the scan. */
   #isBefore(a: Uint8Array, b: Uint8Array): boolean {
     const order = compareBytes(a, b);
     return this.#options.reverse ? order > 0 : order < 0;
@@ -177,6 +175,6 @@ export class NativeIterator implements KeyValueIterator {
     this.#owner.assertOpen();
     if (this.#closed) throw new StorageClosedError("Cannot read on: the iterator is closed");
     invariant(this.#loading === undefined, "an iterator isn't used while it loads");
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#loadError !== undefined) throw this.#loadError;
   }
 }

@@ -9,26 +9,21 @@ import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal
 // RocksDB's source writes them.
 const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
-/**
- * The files that an open database needs to open again: `CURRENT`, the manifest that it names, and the tables
- * that the manifest names. RocksDB goes on through its descriptors when they are deleted. The binding can't
- * list the tables, so this follows the manifest.
- */
+/** Tracks the files that RocksDB needs in order to reopen a database: `CURRENT`, the manifest that `CURRENT` names, and the tables that the manifest names. A running RocksDB doesn't notice their deletion, because it holds open file descriptors. The binding can't list the tables, so this class reads the manifest as it grows. */
 export class NeededFiles {
   #manifestState = new ManifestReader();
-  readonly #block = Buffer.alloc(BLOCK_BYTES);
+  readonly #blockBuffer = Buffer.alloc(BLOCK_BYTES);
   #manifestName = "";
-  #offset = 0;
-  #fragments: Uint8Array[] = [];
+  #manifestOffset = 0;
+  #recordFragments: Uint8Array[] = [];
 
   constructor(private readonly directory: string) {}
 
-  /** Returns the path of a needed file that is gone. */
+  /** Returns the path of a needed file that is missing, or `undefined` if all exist. */
   findMissing(): string | undefined {
-    const suspects = this.#listMissing();
-    // RocksDB may have deleted a file after the manifest was read. It records that first, so a second check
-    // clears such a file.
-    return suspects.length === 0 ? undefined : this.#listMissing().find((path) => suspects.includes(path));
+    const missingPaths = this.#listMissing();
+    // RocksDB itself may have deleted a table just after the manifest was read. RocksDB records a deletion in the manifest beforehand, so a second check no longer lists such a table.
+    return missingPaths.length === 0 ? undefined : this.#listMissing().find((path) => missingPaths.includes(path));
   }
 
   #listMissing(): string[] {
@@ -46,14 +41,14 @@ export class NeededFiles {
 
   /** Reads the records that were added since the last call. */
   #readManifest(): void {
-    const manifest = readFileSync(join(this.directory, "CURRENT"), "utf8").trim();
-    if (manifest !== this.#manifestName) {
-      this.#manifestName = manifest;
-      this.#offset = 0;
-      this.#fragments = [];
+    const manifestName = readFileSync(join(this.directory, "CURRENT"), "utf8").trim();
+    if (manifestName !== this.#manifestName) {
+      this.#manifestName = manifestName;
+      this.#manifestOffset = 0;
+      this.#recordFragments = [];
       this.#manifestState = new ManifestReader();
     }
-    const descriptor = openSync(join(this.directory, manifest), "r");
+    const descriptor = openSync(join(this.directory, manifestName), "r");
     try {
       while (this.#readRecord(descriptor));
     } finally {
@@ -67,18 +62,18 @@ export class NeededFiles {
    * @returns False at the end of the complete records.
    */
   #readRecord(descriptor: number): boolean {
-    const bytesLeftInBlock = BLOCK_BYTES - (this.#offset % BLOCK_BYTES);
-    if (bytesLeftInBlock < HEADER_BYTES) this.#offset += bytesLeftInBlock;
+    const bytesLeftInBlock = BLOCK_BYTES - (this.#manifestOffset % BLOCK_BYTES);
+    if (bytesLeftInBlock < HEADER_BYTES) this.#manifestOffset += bytesLeftInBlock;
     const length = validRecordLength(
-      this.#block,
+      this.#blockBuffer,
       0,
-      readSync(descriptor, this.#block, 0, BLOCK_BYTES, this.#offset),
+      readSync(descriptor, this.#blockBuffer, 0, BLOCK_BYTES, this.#manifestOffset),
     );
     if (length === undefined) return false;
-    this.#offset += length;
-    this.#fragments.push(Buffer.from(this.#block.subarray(HEADER_BYTES, length)));
-    if (FINAL_FRAGMENT_TYPES.includes(this.#block[HEADER_BYTES - 1]!))
-      this.#manifestState.apply(Buffer.concat(this.#fragments.splice(0)));
+    this.#manifestOffset += length;
+    this.#recordFragments.push(Buffer.from(this.#blockBuffer.subarray(HEADER_BYTES, length)));
+    if (FINAL_FRAGMENT_TYPES.includes(this.#blockBuffer[HEADER_BYTES - 1]!))
+      this.#manifestState.apply(Buffer.concat(this.#recordFragments.splice(0)));
     return true;
   }
 }

@@ -15,27 +15,22 @@ declare module "@nxtedition/rocksdb/binding" {
   export type IteratorHandle = Handle<"iterator">;
   export type BatchHandle = Handle<"batch">;
 
-  /** Set all of them: the binding's defaults take hundreds of megabytes. */
+  /** The options of a column family. Always set the required ones, because the binding's defaults take hundreds of megabytes. */
   export interface ColumnOptions {
     /** Size of the column's own block cache. */
     readonly cacheSize: number;
     /** False: every table keeps its index and its filter in memory, outside the cache. */
     readonly cacheIndexAndFilterBlocks: boolean;
-    /**
-     * Each memtable takes a quarter of these bytes, and up to six may exist. Ignored without `compaction`.
-     */
+    /** The memtable budget in bytes. Each memtable takes a quarter of the budget, and up to six memtables may exist. Ignored unless `compaction` is set. */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";
-    /**
-     * With "level", L0 and L1 are never compressed and the other levels always are. `true` only adds a
-     * dictionary to each table.
-     */
+    /** With level compaction, L0 and L1 are never compressed and the other levels always are. So `true` only adds a compression dictionary to each table. */
     readonly compression: boolean;
     /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
     readonly blockSize?: number;
     /** Adds a filter to the memtables, and a hash index to each block. */
     readonly optimize?: "point-lookup";
-    /** The filter of the tables. */
+    /** The filter policy of the SST files, such as "bloomfilter:10". */
     readonly filterPolicy?: string;
   }
 
@@ -62,7 +57,7 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly highWaterMarkBytes: number;
     /** Reads ahead by io_uring. Each thread has its own ring, so only one thread may use such an iterator. */
     readonly asyncIO: boolean;
-    /** The size of each read of a table. Default: it begins with one block in each table, and grows. */
+    /** The size of each read from an SST file. By default, RocksDB first reads one block of each file, and then increases the size. */
     readonly readaheadSize?: number;
   }
 
@@ -84,7 +79,7 @@ declare module "@nxtedition/rocksdb/binding" {
     options: OpenOptions,
     done: (error: Error | null, columns: Readonly<Record<string, ColumnHandle>>) => void,
   ): void;
-  /** For a database that another thread has open: returns its columns at once. */
+  /** Attaches to a database that another thread has opened, and returns its column handles synchronously. */
   export function db_open(
     database: DatabaseHandle,
     options: Readonly<Record<string, never>>,
@@ -92,7 +87,7 @@ declare module "@nxtedition/rocksdb/binding" {
   ): Readonly<Record<string, ColumnHandle>>;
   export function db_get_property(database: DatabaseHandle, name: "rocksdb.min-log-number-to-keep"): string;
   export function db_close(database: DatabaseHandle, done: (error: Error | null) => void): void;
-  /** `null`: not read, because a limit was reached. */
+  /** Looks up many keys. A result is `undefined` for a missing key, and `null` for a key that wasn't read because a limit was reached. */
   export function db_get_many_sync(
     database: DatabaseHandle,
     keys: readonly Uint8Array[],
@@ -109,10 +104,7 @@ declare module "@nxtedition/rocksdb/binding" {
     iterator: IteratorHandle,
     rowsMax: number,
   ): IteratorChunk<Part>;
-  /**
-   * Reads on a thread of Node's pool. Until `done`, any other use of the iterator ends the process, as does
-   * closing its database.
-   */
+  /** Reads the next chunk of rows on Node's thread pool. Until `done` is called, any other use of the iterator crashes the process, and so does closing the database. */
   export function iterator_nextv(
     iterator: IteratorHandle,
     rowsMax: number,

@@ -19,21 +19,19 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   readonly directory: string;
   /** All columns of the database. Missing ones are created. `default` belongs to RocksDB. */
   readonly columns: readonly Column[];
-  /** Columns with little data. Each gets {@link SMALL_COLUMN_BYTES}; the others share the sizes below. */
+  /** Columns with little data. Each gets {@link SMALL_COLUMN_BYTES} for cache and memtables. The other columns share `cacheBytes` and `memtableBytes`. */
   readonly smallColumns?: readonly Column[];
-  /** Columns in which single keys are looked up that are often missing. Their memtables get a filter, too. */
+  /** Columns with frequent point lookups of missing keys. These columns get Bloom filters, in their memtables too. */
   readonly lookupColumns?: readonly Column[];
   /**
-   * The longest key of each column whose keys may have several KiB. Its blocks get twice that size.
+   * The maximum key length, for each column whose keys may have several KiB. The column's block size becomes twice that length.
    *
-   * A table's index is in memory as a whole, uncompressed, and has a key for each block. If a key fills a
-   * block, keys that differ only at their end are all in the index, and a compressed table of 1 MiB has an
-   * index of 100 MiB. In a larger block they share their beginning.
+   * An SST file's index has a key for each block, and is held in memory uncompressed. If one key fills a block, keys that differ only at their end are all in the index, and a compressed file of 1 MiB has an index of 100 MiB. In a larger block such keys share their prefix.
    */
   readonly keyBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
   readonly cacheBytes?: number;
-  /** Bounds the shares that single columns get of `cacheBytes`. */
+  /** An upper limit, by column, on the column's share of `cacheBytes`. */
   readonly columnCacheBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /**
    * Size of the memtables, divided evenly among the columns. Default 64 MiB.
@@ -43,7 +41,7 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
    * share. So databases of tens of GiB need a few hundred MiB here.
    */
   readonly memtableBytes?: number;
-  /** Default false: a missing database is an error. */
+  /** Whether to create a missing database. By default, a missing database is an error. */
   readonly createIfMissing?: boolean;
   /** Lets another thread read the store while it is open. */
   readonly readLock?: DatabaseReadLock | undefined;
@@ -51,18 +49,13 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
 
 const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
-/** RocksDB's default. A read that misses the cache loads a whole block. */
+/** The minimum block size, which is RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
-/**
- * The first and last key of each table stay in memory, and a table has an eighth of the budget. So the tables
- * of a small column must not be tiny.
- */
-const KEYS_PER_BUDGET = 512;
+/** A small column's memtable budget holds at least this many keys of maximum length. An SST file has an eighth of the budget, and each file's first and last key stay in memory, so the files must not be tiny. */
+const LONGEST_KEYS_PER_MEMTABLE_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
-/**
- * For flushes and compactions of one database. More threads would slow down the threads that answer requests.
- */
+/** The number of threads for the flushes and compactions of one database. More would slow down the threads that serve requests. */
 const BACKGROUND_THREADS = 2;
 
 /**
@@ -74,7 +67,7 @@ const BACKGROUND_THREADS = 2;
  * costs what the disk needs.
  */
 export class RocksKeyValueStore<Column extends string = string> implements KeyValueStore<Column> {
-  /** The binding copies each value that it looks up into a buffer of its own. */
+  /** Values from lookups stay valid, because the binding copies each value into a buffer of its own. */
   readonly hasLastingValues = true;
   readonly #database: NativeDatabase;
 
@@ -98,18 +91,17 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
       const keyBytesMax = options.keyBytesMax?.[name] ?? 0;
       return {
         cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, columnBudget(options.cacheBytes ?? 32 * MIB)),
-        // Otherwise the memory would grow with the store.
+        // Index and filter blocks go into the bounded cache. Otherwise their memory would grow with the store.
         cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: Math.max(
           columnBudget(options.memtableBytes ?? 64 * MIB),
-          smallColumns.includes(name) ? KEYS_PER_BUDGET * keyBytesMax : 0,
+          smallColumns.includes(name) ? LONGEST_KEYS_PER_MEMTABLE_BUDGET * keyBytesMax : 0,
         ),
         blockSize: Math.max(BLOCK_BYTES_MIN, 2 * keyBytesMax),
         compaction: "level",
-        // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table.
-        // Training it took more CPU time than everything else in a put.
+        // L2 and deeper levels are compressed anyway. `true` would only add a compression dictionary to each table, and training the dictionary takes more CPU time than everything else in a put.
         compression: false,
-        // The filter of "point-lookup" is smaller, but takes several times as long to build.
+        // The default filter of the "point-lookup" option is smaller than this Bloom filter, but takes several times as long to build.
         ...(options.lookupColumns?.includes(name) && {
           optimize: "point-lookup",
           filterPolicy: "bloomfilter:10",
@@ -175,10 +167,7 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
   }
 }
 
-/**
- * Passes each operation to native code at once. Otherwise thousands of objects would wait for the garbage
- * collector.
- */
+/** A write batch that passes each operation to native code at once. Buffering the operations in JavaScript would create thousands of objects for the garbage collector. */
 class RocksBatch<Column extends string> implements KeyValueBatch<Column> {
   readonly #database: NativeDatabase;
   /** `undefined` while the batch is empty. */

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 
 export interface RocksLogStorageOptions {
-  /** Only for this database: `raft/` in the data directory of a member. */
+  /** The directory that holds only this database: `raft/` in the data directory of a member. */
   readonly directory: string;
   /**
    * Size of the block cache. Default 8 MiB, because Raft keeps the newest entries in memory and old ones are
@@ -28,7 +28,7 @@ export interface RocksLogStorageOptions {
    * Default 32 MiB.
    */
   readonly memtableBytes?: number;
-  /** Maximum bytes of entry data in `start.tail`. Default 8 MiB. */
+  /** The maximum total size of the newest entries that are loaded when the log is opened (`start.tail`). Default 8 MiB. */
   readonly tailBytesMax?: number;
 }
 
@@ -47,7 +47,7 @@ export const RocksLogStorage = {
    */
   async create(options: RocksLogStorageOptions, bootstrap: LogBootstrap): Promise<LogStorage> {
     const { directory } = options;
-    if (filesIn(directory).length > 0 && !holdsDatabase(directory)) {
+    if (listFiles(directory).length > 0 && !holdsDatabase(directory)) {
       throw new StorageIdentityError(
         `Cannot create a member in ${directory}: there are other files in it. Choose an empty directory`,
       );
@@ -57,16 +57,16 @@ export const RocksLogStorage = {
   },
 
   /**
-   * Opens the log and raises the member's incarnation by one.
+   * Opens the log and increments the member's incarnation (the count of its starts).
    *
-   * @param expected The expected owner of the log; not checked if missing.
+   * @param expectedOwner The expected owner of the log; not checked if missing.
    * @throws {StorageIdentityError} The directory holds no member, or another one.
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
    * @throws {StorageCorruptionError} Files or rows are missing or corrupt.
    */
-  async open(options: RocksLogStorageOptions, expected?: ExpectedLogOwner): Promise<LogStorage> {
+  async open(options: RocksLogStorageOptions, expectedOwner?: ExpectedLogOwner): Promise<LogStorage> {
     const { directory } = options;
-    if (filesIn(directory).length === 0) {
+    if (listFiles(directory).length === 0) {
       throw new EmptyLogError(
         `Cannot open the log in ${directory}: the directory is empty or missing. Check that its volume is mounted. ` +
           `A member that lost its directory must be removed from the cluster and added as a new one`,
@@ -79,7 +79,7 @@ export const RocksLogStorage = {
       );
     }
     const store = await openStore(options, false);
-    return closeOnError(store, () => KeyValueLogStorage.open(logOptions(options), store, expected));
+    return closeOnError(store, () => KeyValueLogStorage.open(logOptions(options), store, expectedOwner));
   },
 };
 
@@ -114,7 +114,7 @@ async function closeOnError<T>(store: AsyncDisposable, use: () => T): Promise<T>
   }
 }
 
-function filesIn(directory: string): readonly string[] {
+function listFiles(directory: string): readonly string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 

@@ -13,18 +13,18 @@ export interface RocksSnapshotStorageOptions<Column extends string> extends Omit
   RocksKeyValueStoreOptions<Column>,
   "directory" | "createIfMissing"
 > {
-  /** The member's data directory. The state is in `state/`, and a new snapshot in directories beside it. */
+  /** The member's data directory. The state machine's database is in `state/`, and an incoming snapshot is in a sibling directory. */
   readonly directory: string;
-  /** The index after which the log begins. A snapshot sealed at this index becomes the state. */
+  /** The index up to which the Raft log is compacted. If a completely received ("sealed") snapshot with this index exists, opening installs it as the state. */
   readonly compacted: LogIndex;
-  /** Lets another thread read the state, but not a new snapshot. */
+  /** Lets another thread read the state's database, but not an incoming snapshot. */
   readonly readLock?: DatabaseReadLock | undefined;
 }
 
-const STATE = "state";
-const INCOMING = "state.incoming";
-/** The old state until it is deleted. */
-const REPLACED = "state.replaced";
+const STATE_DIRECTORY = "state";
+const INCOMING_SNAPSHOT_DIRECTORY = "state.incoming";
+/** The directory that holds the old state after a snapshot has replaced it, until it is deleted. */
+const REPLACED_STATE_DIRECTORY = "state.replaced";
 const SEALED_PREFIX = "state.sealed-";
 
 /**
@@ -34,10 +34,10 @@ const SEALED_PREFIX = "state.sealed-";
 export class RocksSnapshotStorage<Column extends string> implements SnapshotStorage<Column> {
   readonly #options: RocksSnapshotStorageOptions<Column>;
   #store: RocksKeyValueStore<Column>;
-  #staging: RocksKeyValueStore<Column> | undefined;
-  /** Steps run one after another. An error isn't caught and ends the thread. */
-  #steps: Promise<void> = Promise.resolve();
-  /** Rises when a snapshot is discarded. Callbacks of earlier attempts are not called any more. */
+  #stagingStore: RocksKeyValueStore<Column> | undefined;
+  /** The queue of asynchronous steps, which run one after another. An error in a step isn't caught, and ends the thread. */
+  #stepQueue: Promise<void> = Promise.resolve();
+  /** Counts the attempts to receive a snapshot, and rises when a snapshot is discarded. Callbacks of earlier attempts are not called any more. */
   #attempt = 0;
 
   private constructor(options: RocksSnapshotStorageOptions<Column>, store: RocksKeyValueStore<Column>) {
@@ -45,9 +45,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     this.#store = store;
   }
 
-  /**
-   * Completes or undoes a step that a crash has interrupted. If there is no state, an empty one is created.
-   */
+  /** Opens the state's database, and creates an empty one if none exists. First completes or undoes a snapshot installation that a crash has interrupted. */
   static async open<Column extends string>(
     options: RocksSnapshotStorageOptions<Column>,
   ): Promise<RocksSnapshotStorage<Column>> {
@@ -55,10 +53,8 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     await makeDirectory(directory);
     if (existsSync(join(directory, `${SEALED_PREFIX}${compacted}`))) await replaceState(directory, compacted);
     await removeLeftovers(directory);
-    const store = await openStore(options, STATE);
-    // The engine syncs the files in its directory, but not the directory's own name. Without this, a power
-    // loss could remove a new state on which the log already relies. It happens at each start, because an
-    // earlier start may have been killed before it.
+    const store = await openStore(options, STATE_DIRECTORY);
+    // RocksDB syncs the files in its directory, but not the directory's entry in the parent directory. Without this sync, a power loss could remove a new state on which the Raft log already relies. The sync runs at each start, because an earlier start may have been killed before syncing.
     await syncDirectoryAsync(directory);
     return new RocksSnapshotStorage(options, store);
   }
@@ -67,35 +63,35 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     return this.#store;
   }
 
-  stage(opened: (staging: KeyValueStore<Column>) => void): void {
+  stage(onOpened: (staging: KeyValueStore<Column>) => void): void {
     this.discard();
     this.#enqueueStep(async () => {
-      this.#staging = await openStore(this.#options, INCOMING);
-      return () => opened(this.#staging!);
+      this.#stagingStore = await openStore(this.#options, INCOMING_SNAPSHOT_DIRECTORY);
+      return () => onOpened(this.#stagingStore!);
     });
   }
 
-  seal(index: LogIndex, sealed: () => void): void {
+  seal(index: LogIndex, onSealed: () => void): void {
     const { directory } = this.#options;
     this.#enqueueStep(async () => {
-      invariant(this.#staging !== undefined, "what is sealed was staged");
+      invariant(this.#stagingStore !== undefined, "what is sealed was staged");
       await this.#closeStaging();
-      await rename(join(directory, INCOMING), join(directory, `${SEALED_PREFIX}${index}`));
+      await rename(join(directory, INCOMING_SNAPSHOT_DIRECTORY), join(directory, `${SEALED_PREFIX}${index}`));
       await syncDirectoryAsync(directory);
-      return sealed;
+      return onSealed;
     });
   }
 
-  install(index: LogIndex, installed: () => void): void {
+  install(index: LogIndex, onInstalled: () => void): void {
     const { directory } = this.#options;
     this.#enqueueStep(async () => {
       await this.#store[Symbol.asyncDispose]();
       await replaceState(directory, index);
-      this.#store = await openStore(this.#options, STATE);
-      return installed;
+      this.#store = await openStore(this.#options, STATE_DIRECTORY);
+      return onInstalled;
     });
     this.#enqueueStep(async () => {
-      await rm(join(directory, REPLACED), { recursive: true, force: true });
+      await rm(join(directory, REPLACED_STATE_DIRECTORY), { recursive: true, force: true });
     });
   }
 
@@ -109,27 +105,27 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#attempt += 1;
-    await this.#steps;
+    await this.#stepQueue;
     await this.#closeStaging();
     await this.#store[Symbol.asyncDispose]();
   }
 
   /**
-   * Queues a step behind the earlier ones.
+   * Queues a step to run after the earlier steps.
    *
-   * @param work Returns a callback, which isn't called if the attempt has ended meanwhile.
+   * @param work The step. It may return a completion callback, which is skipped if the snapshot was discarded or the storage closed meanwhile.
    */
   #enqueueStep(work: () => Promise<(() => void) | void>): void {
     const attempt = this.#attempt;
-    this.#steps = this.#steps.then(async () => {
-      const done = await work();
-      if (done !== undefined && attempt === this.#attempt) done();
+    this.#stepQueue = this.#stepQueue.then(async () => {
+      const onDone = await work();
+      if (onDone !== undefined && attempt === this.#attempt) onDone();
     });
   }
 
   async #closeStaging(): Promise<void> {
-    const staging = this.#staging;
-    this.#staging = undefined;
+    const staging = this.#stagingStore;
+    this.#stagingStore = undefined;
     await staging?.[Symbol.asyncDispose]();
   }
 }
@@ -142,21 +138,21 @@ function openStore<Column extends string>(
     ...options,
     directory: join(directory, name),
     createIfMissing: true,
-    readLock: name === STATE ? readLock : undefined,
+    readLock: name === STATE_DIRECTORY ? readLock : undefined,
   });
 }
 
-/** Makes the sealed snapshot the state. It can be repeated after a crash at any point. */
+/** Replaces the state with the completely received ("sealed") snapshot. The function can be repeated after a crash at any point. */
 async function replaceState(directory: string, index: LogIndex): Promise<void> {
-  await rm(join(directory, REPLACED), { recursive: true, force: true });
-  if (existsSync(join(directory, STATE))) await rename(join(directory, STATE), join(directory, REPLACED));
-  await rename(join(directory, `${SEALED_PREFIX}${index}`), join(directory, STATE));
+  await rm(join(directory, REPLACED_STATE_DIRECTORY), { recursive: true, force: true });
+  if (existsSync(join(directory, STATE_DIRECTORY))) await rename(join(directory, STATE_DIRECTORY), join(directory, REPLACED_STATE_DIRECTORY));
+  await rename(join(directory, `${SEALED_PREFIX}${index}`), join(directory, STATE_DIRECTORY));
   await syncDirectoryAsync(directory);
 }
 
 async function removeLeftovers(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {
-    if (name === INCOMING || name === REPLACED || name.startsWith(SEALED_PREFIX))
+    if (name === INCOMING_SNAPSHOT_DIRECTORY || name === REPLACED_STATE_DIRECTORY || name.startsWith(SEALED_PREFIX))
       await rm(join(directory, name), { recursive: true, force: true });
   }
 }

@@ -2,31 +2,33 @@ import type { KeyValueStore } from "@quorate/storage";
 import type { DatabaseReadLock } from "./database-read-lock";
 import { NativeDatabase } from "./native-database";
 
-/** The operations on a store of another thread. */
+/** The read operations that are available on a store that another thread owns. */
 export type KeyValueReads<Column extends string> = Pick<KeyValueStore<Column>, "get" | "getMany" | "scan">;
 
 /** Reads a store that another thread has opened and may close or replace at any time. */
 export class SharedStoreReader<Column extends string> {
   readonly #readLock: DatabaseReadLock;
-  #attached: { readonly generation: number; readonly database: NativeDatabase } | undefined;
+  #attachedDatabase: { readonly generation: number; readonly database: NativeDatabase } | undefined;
 
   constructor(readLock: DatabaseReadLock) {
     this.#readLock = readLock;
   }
 
   /**
-   * @param work Must be short and must not keep the store, because the owner can't close it meanwhile.
+   * Runs `work` on the store while holding the read lock.
+   *
+   * @param work Must be short and must not keep a reference to the store, because the owning thread can't close the store meanwhile.
    * @returns `undefined` if the store is not open.
    */
   read<Result>(work: (store: KeyValueReads<Column>) => Result): Result | undefined {
-    const shared = this.#readLock.enter();
-    if (shared === undefined) return undefined;
+    const sharedDatabase = this.#readLock.enter();
+    if (sharedDatabase === undefined) return undefined;
     try {
-      const { generation, handle } = shared;
-      if (this.#attached?.generation !== generation) {
-        this.#attached = { generation, database: NativeDatabase.attach(handle) };
+      const { generation, handle } = sharedDatabase;
+      if (this.#attachedDatabase?.generation !== generation) {
+        this.#attachedDatabase = { generation, database: NativeDatabase.attach(handle) };
       }
-      const { database } = this.#attached;
+      const { database } = this.#attachedDatabase;
       try {
         return work({
           get: (column, key) => database.getMany(column, [key])[0],

@@ -31,8 +31,8 @@ const RECYCLABLE_TYPES: readonly number[] = [5, 6, 7, 8, 11];
 /**
  * The highest record type. Types 1 to 8 hold batches or parts of them, the others hold settings of the log.
  */
-const TYPE_MAX = 11;
-const MASK_DELTA = 0xa282ead8;
+const RECORD_TYPE_MAX = 11;
+const CRC_MASK_DELTA = 0xa282ead8;
 
 /**
  * Reads the write-ahead logs of a closed database, oldest first, and finds records with a wrong checksum.
@@ -45,13 +45,13 @@ export function checkWal(directory: string): readonly WalCorruption[] {
   const files = readdirSync(directory)
     .filter((name) => /^\d+\.log$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
-  const scans = files.map((file) => ({ file, ...scan(readFileSync(join(directory, file))) }));
+  const scans = files.map((file) => ({ file, ...scanRecords(readFileSync(join(directory, file))) }));
   return scans.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
     if (firstCorruptOffset === undefined) return [];
-    const later = scans.slice(position + 1).reduce((sum, { validRecords }) => sum + validRecords, 0);
-    const following = validRecordsAfter + later;
+    const validRecordsInLaterFiles = scans.slice(position + 1).reduce((sum, { validRecords }) => sum + validRecords, 0);
+    const followingValidRecords = validRecordsAfter + validRecordsInLaterFiles;
     return [
-      { file, offset: firstCorruptOffset, kind: following > 0 ? "rot" : "torn", soundAfter: following },
+      { file, offset: firstCorruptOffset, kind: followingValidRecords > 0 ? "rot" : "torn", soundAfter: followingValidRecords },
     ];
   });
 }
@@ -68,7 +68,7 @@ export const RECORD_TYPE = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 export function parseRecords(bytes: Buffer): Buffer[] | undefined {
   const records: Buffer[] = [];
   let parts: Buffer[] = [];
-  const { soundAfter: validRecordsAfter } = scan(bytes, (offset, length) => {
+  const { soundAfter: validRecordsAfter } = scanRecords(bytes, (offset, length) => {
     const type = bytes[offset + HEADER_BYTES - 1];
     const payload = bytes.subarray(offset + HEADER_BYTES, offset + length);
     if (type === RECORD_TYPE.whole) records.push(payload);
@@ -84,18 +84,19 @@ interface ScanResult {
   readonly validRecords: number;
   /** The start of the first corrupt record. */
   readonly firstCorruptOffset: number | undefined;
+  /** The number of valid records after the first corrupt record. */
   readonly soundAfter: number;
 }
 
-function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => void): ScanResult {
+function scanRecords(bytes: Uint8Array, onRecord?: (offset: number, length: number) => void): ScanResult {
   let validRecords = 0;
   let validRecordsAfter = 0;
   let firstCorruptOffset: number | undefined;
-  for (let block = 0; block < bytes.length; block += BLOCK_BYTES) {
-    const end = endWithoutPadding(bytes, block, Math.min(block + BLOCK_BYTES, bytes.length));
-    let offset = block;
+  for (let blockOffset = 0; blockOffset < bytes.length; blockOffset += BLOCK_BYTES) {
+    const end = endWithoutPadding(bytes, blockOffset, Math.min(blockOffset + BLOCK_BYTES, bytes.length));
+    let offset = blockOffset;
     while (offset < end) {
-      const length = validRecordLength(bytes, offset, Math.min(block + BLOCK_BYTES, bytes.length));
+      const length = validRecordLength(bytes, offset, Math.min(blockOffset + BLOCK_BYTES, bytes.length));
       if (length !== undefined) {
         onRecord?.(offset, length);
         validRecords += 1;
@@ -103,7 +104,7 @@ function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => 
         offset += length;
       } else {
         firstCorruptOffset ??= offset;
-        offset += 1; // its length may be wrong too, so the next valid record may begin anywhere
+        offset += 1; // the corrupt record's length may be wrong too, so the next valid record may begin anywhere
       }
     }
   }
@@ -114,22 +115,22 @@ function scan(bytes: Uint8Array, onRecord?: (offset: number, length: number) => 
 export function validRecordLength(bytes: Uint8Array, offset: number, end: number): number | undefined {
   if (offset + HEADER_BYTES > end) return undefined;
   const type = bytes[offset + 6]!;
-  if (type === 0 || type > TYPE_MAX) return undefined;
-  const header = RECYCLABLE_TYPES.includes(type) ? RECYCLABLE_HEADER_BYTES : HEADER_BYTES;
-  const length = header + (bytes[offset + 4]! | (bytes[offset + 5]! << 8));
+  if (type === 0 || type > RECORD_TYPE_MAX) return undefined;
+  const headerBytes = RECYCLABLE_TYPES.includes(type) ? RECYCLABLE_HEADER_BYTES : HEADER_BYTES;
+  const length = headerBytes + (bytes[offset + 4]! | (bytes[offset + 5]! << 8));
   if (offset + length > end) return undefined;
-  const stored =
+  const storedChecksum =
     (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>>
     0;
-  return stored === masked(crc32c(bytes.subarray(offset + 6, offset + length))) ? length : undefined;
+  return storedChecksum === maskCrc(crc32c(bytes.subarray(offset + 6, offset + length))) ? length : undefined;
 }
 
 /** RocksDB masks checksums, because a checksum over bytes that contain their own checksum would be weak. */
-function masked(crc: number): number {
-  return (((crc >>> 15) | (crc << 17)) + MASK_DELTA) >>> 0;
+function maskCrc(crc: number): number {
+  return (((crc >>> 15) | (crc << 17)) + CRC_MASK_DELTA) >>> 0;
 }
 
-/** The end without the zeros that fill up a block or a preallocated file. */
+/** Returns the end offset of the data in a range, without the trailing zeros that pad a block or a preallocated file. */
 function endWithoutPadding(bytes: Uint8Array, from: number, to: number): number {
   let end = to;
   while (end > from && bytes[end - 1] === 0) end -= 1;

@@ -18,17 +18,18 @@ import { HEADER_BYTES } from "./wal-check";
 
 const LOG_SUFFIX = ".log";
 export const SPARE_SUFFIX = ".keep";
-/** The size of a file that doesn't exist. */
-const MISSING = -1;
+/** The value that `sizeOf` returns for a file that doesn't exist. */
+const MISSING_FILE_SIZE = -1;
 
 interface WalNames {
   readonly number: number;
   readonly log: string;
+  /** The path of the hard link from which a deleted WAL is restored. */
   readonly spare: string;
 }
 
 interface Wal extends WalNames {
-  /** Its size after RocksDB's last write to it. */
+  /** The WAL's size after RocksDB's last write to it. */
   bytes: number;
   isLost: boolean;
 }
@@ -39,39 +40,33 @@ export interface WalGuardDependencies {
   readonly onRestored: (path: string) => void;
 }
 
-/** The WALs of a closed database that were deleted, or replaced by empty files. */
+/** Lists the WALs of a closed database that were deleted or replaced by empty files, and that can be restored from their hard links. */
 export function restorableWals(directory: string): readonly WalNames[] {
   return listWals(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
 }
 
-/**
- * Removes a WAL's hard link. It must precede the deliberate removal of the WAL, which would otherwise be
- * restored.
- */
+/** Removes a WAL's spare hard link. Call this before removing the WAL on purpose, because the WAL would otherwise be restored from the link. */
 export function removeSpareOf(log: string): void {
   rmSync(log.slice(0, -LOG_SUFFIX.length) + SPARE_SUFFIX, { force: true });
 }
 
 export function restoreWals(directory: string, onRestored: (path: string) => void): void {
-  if (sizeOf(directory) === MISSING) return;
+  if (sizeOf(directory) === MISSING_FILE_SIZE) return;
   const newestLog = listWals(directory, LOG_SUFFIX).at(-1)?.number ?? 0;
   for (const wal of restorableWals(directory)) {
-    restore(directory, wal);
-    // RocksDB may have deleted an older WAL itself. It then skips that file, and deletes it again.
+    restoreFromSpareLink(directory, wal);
+    // Only the newest WAL is reported, because RocksDB may have deleted an older WAL itself. RocksDB then ignores the restored file, and deletes it again.
     if (wal.number >= newestLog) onRestored(wal.log);
   }
 }
 
-/** Keeps the WALs of an open database in place, and tells when the content of one is lost. */
+/** Restores the WALs of an open database if another program deletes them, and detects when a WAL's content is lost. */
 export class WalGuard {
-  /** Oldest first. RocksDB writes to the last one. */
+  /** The tracked WALs, oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
-  /**
-   * The WALs below this number can't be relied on. It is infinite from a loss until RocksDB begins another
-   * WAL.
-   */
+  /** The number of the first reliable WAL: lower numbers may have lost rows. The value is `Infinity` from a loss until RocksDB begins a new WAL. */
   #firstIntactWal = 0;
-  #removals: Promise<unknown> = Promise.resolve();
+  #pendingRemovals: Promise<unknown> = Promise.resolve();
 
   /** The database must have been opened just now. Opening flushes all earlier WALs, and begins a new one. */
   constructor(
@@ -79,7 +74,7 @@ export class WalGuard {
     private readonly dependencies: WalGuardDependencies,
   ) {
     for (const { spare } of listWals(directory, SPARE_SUFFIX)) rmSync(spare, { force: true });
-    this.#followNewWal(0);
+    this.#trackNewWal(0);
   }
 
   /** True while a restart would lose rows, because they are neither in a table nor in an intact WAL. */
@@ -114,32 +109,32 @@ export class WalGuard {
       }
       if (bytes < wal.bytes) this.#markLost(wal);
     }
-    this.#followNewWal(1);
-    this.#removeFlushed();
+    this.#trackNewWal(1);
+    this.#removeLinksOfFlushedWals();
   }
 
   /** Checks all WALs that have unflushed rows. */
   check(): void {
-    this.#removeFlushed();
+    this.#removeLinksOfFlushedWals();
     for (const wal of this.#wals) {
       if (wal.isLost) continue;
       if (this.#restoreAndGetSize(wal) !== wal.bytes || beginsWithHole(wal.log)) this.#markLost(wal);
-      else if (sizeOf(wal.spare) === MISSING) addSpare(wal);
+      else if (sizeOf(wal.spare) === MISSING_FILE_SIZE) createSpareLink(wal);
     }
   }
 
   /** Resolves once the guard changes nothing in the directory any more. */
   async whenIdle(): Promise<void> {
-    await this.#removals;
+    await this.#pendingRemovals;
   }
 
-  #followNewWal(bytesMin: number): void {
+  #trackNewWal(bytesMin: number): void {
     const newest = listWals(this.directory, LOG_SUFFIX).at(-1);
     if (newest === undefined || newest.number <= (this.#wals.at(-1)?.number ?? 0)) {
       this.#firstIntactWal = Infinity;
       return;
     }
-    addSpare(newest);
+    createSpareLink(newest);
     const wal: Wal = { ...newest, bytes: bytesMin, isLost: false };
     this.#wals.push(wal);
     wal.bytes = this.#restoreAndGetSize(wal);
@@ -147,16 +142,14 @@ export class WalGuard {
     else if (this.#firstIntactWal === Infinity) this.#firstIntactWal = wal.number;
   }
 
-  /**
-   * Returns the size of a WAL. If only its spare name has the whole content, the real name is restored first.
-   */
+  /** Returns the size of a WAL. If only the spare hard link still has the whole content, the WAL is first restored from that link. */
   #restoreAndGetSize(wal: Wal): number {
     const bytes = sizeOf(wal.log);
     if (bytes >= wal.bytes || !this.#isNeeded(wal)) return bytes;
     const spareBytes = sizeOf(wal.spare);
     if (spareBytes < wal.bytes) return bytes;
     try {
-      restore(this.directory, wal);
+      restoreFromSpareLink(this.directory, wal);
     } catch (error) {
       if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the other program is still at work
       throw error;
@@ -178,12 +171,12 @@ export class WalGuard {
     return wal.number >= this.dependencies.oldestNeededWal();
   }
 
-  #removeFlushed(): void {
+  #removeLinksOfFlushedWals(): void {
     while (this.#wals.length > 1 && !this.#isNeeded(this.#wals[0]!)) {
       // Freeing a large file takes milliseconds, so it runs in the background. If it fails, the next start
       // removes the file.
       const removal = unlink(this.#wals.shift()!.spare).catch(() => undefined);
-      this.#removals = this.#removals.then(() => removal);
+      this.#pendingRemovals = this.#pendingRemovals.then(() => removal);
     }
   }
 }
@@ -202,7 +195,7 @@ function listWals(directory: string, suffix: string): WalNames[] {
     .sort((a, b) => a.number - b.number);
 }
 
-function addSpare({ log, spare }: WalNames): void {
+function createSpareLink({ log, spare }: WalNames): void {
   try {
     linkSync(log, spare);
   } catch {
@@ -210,7 +203,7 @@ function addSpare({ log, spare }: WalNames): void {
   }
 }
 
-function restore(directory: string, { log, spare }: WalNames): void {
+function restoreFromSpareLink(directory: string, { log, spare }: WalNames): void {
   rmSync(log, { force: true });
   try {
     linkSync(spare, log);
@@ -222,13 +215,10 @@ function restore(directory: string, { log, spare }: WalNames): void {
 }
 
 function sizeOf(path: string): number {
-  return statSync(path, { throwIfNoEntry: false })?.size ?? MISSING;
+  return statSync(path, { throwIfNoEntry: false })?.size ?? MISSING_FILE_SIZE;
 }
 
-/**
- * A WAL that was emptied between `beforeWrite` and the write has the right size, but zeros in place of its
- * first record.
- */
+/** Whether a WAL begins with zeros. A WAL that was truncated between `beforeWrite` and the write has the right size, but zeros in place of its first record. */
 function beginsWithHole(path: string): boolean {
   let descriptor: number | undefined;
   try {

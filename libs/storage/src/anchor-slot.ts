@@ -2,11 +2,11 @@ import { crc32c, readUint32, readUint64, decodeUtf8, utf8, writeUint32, writeUin
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AnchorRecord } from "./anchor";
 
-/** The block size of most disks, so a torn write to one slot can't corrupt the other. */
+/** The size of each of the anchor file's two slots. It is the block size of most disks, so a torn write to one slot can't corrupt the other. */
 export const ANCHOR_SLOT_BYTES = 4096;
 
 /**
- * One slot of an anchor. Numbers are big endian, as in the rows of the log.
+ * The format version of a slot in the anchor file, which records term, vote and log end. Numbers are big endian, as in the rows of the log.
  *
  * ```text
  *   0  magic (8)        8  format (4)        12  flags (4): 1 there is a vote, 2 there is a chain hash
@@ -17,8 +17,8 @@ export const ANCHOR_SLOT_BYTES = 4096;
  */
 export const ANCHOR_FORMAT = 1;
 const MAGIC = utf8("QUORANCH");
-const HAS_VOTE = 1;
-const HAS_CHAIN = 2;
+const FLAG_HAS_VOTE = 1;
+const FLAG_HAS_CHAIN_HASH = 2;
 const CHECKSUM_OFFSET = ANCHOR_SLOT_BYTES - 4;
 
 export type AnchorSlot =
@@ -26,7 +26,7 @@ export type AnchorSlot =
   | { readonly kind: "record"; readonly sequence: number; readonly record: AnchorRecord }
   | { readonly kind: "empty" }
   | { readonly kind: "damaged" }
-  /** A newer version wrote it; its checksum fits. */
+  /** A newer version of Quorate wrote the slot. The slot's checksum is valid. */
   | { readonly kind: "newer-format"; readonly format: number };
 
 export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8Array {
@@ -35,7 +35,7 @@ export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8A
   const { vote, chain } = record;
   slot.set(MAGIC);
   writeUint32(slot, 8, ANCHOR_FORMAT);
-  writeUint32(slot, 12, (vote === undefined ? 0 : HAS_VOTE) | (chain === undefined ? 0 : HAS_CHAIN));
+  writeUint32(slot, 12, (vote === undefined ? 0 : FLAG_HAS_VOTE) | (chain === undefined ? 0 : FLAG_HAS_CHAIN_HASH));
   writeUint64(slot, 16, sequence);
   view.setBigUint64(24, record.clusterId);
   view.setBigUint64(32, record.memberId);
@@ -50,7 +50,7 @@ export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8A
 }
 
 /**
- * Decodes one slot of an anchor.
+ * Decodes one of the two slots of the anchor file.
  *
  * @param slot {@link ANCHOR_SLOT_BYTES} bytes, or fewer if the file is shorter.
  */
@@ -69,9 +69,9 @@ export function decodeAnchorSlot(slot: Uint8Array): AnchorSlot {
     memberId: view.getBigUint64(32) as MemberId,
     incarnation: readUint64(slot, 40),
     term: readUint64(slot, 48) as Term,
-    vote: (flags & HAS_VOTE) === 0 ? undefined : (view.getBigUint64(56) as MemberId),
+    vote: (flags & FLAG_HAS_VOTE) === 0 ? undefined : (view.getBigUint64(56) as MemberId),
     last: { term: readUint64(slot, 64) as Term, index: readUint64(slot, 72) as LogIndex },
-    chain: (flags & HAS_CHAIN) === 0 ? undefined : readUint64(slot, 80),
+    chain: (flags & FLAG_HAS_CHAIN_HASH) === 0 ? undefined : readUint64(slot, 80),
   };
   return { kind: "record", sequence: readUint64(slot, 16), record };
 }

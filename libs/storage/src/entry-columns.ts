@@ -1,12 +1,10 @@
 /**
- * Entries are in two columns that alternate. New entries go to the active one while compaction removes those
- * of the other. Then the emptied column is cleared in one step, and becomes the active one.
+ * Log entries are stored in two alternating column families. New entries go to the active column while log compaction removes the entries of the other column. Then the emptied column is cleared in one step, and becomes the active column.
  *
- * In a single column the engine would merge the new entries with the deletions of the old ones again and
- * again, and write each entry four times. This way it writes each one twice.
+ * In a single column RocksDB would merge the new entries with the tombstones of the old entries again and again, and write each entry four times. With two columns it writes each entry twice.
  */
 
-/** `default` is the column that every RocksDB database has. */
+/** The two columns that store log entries. `default` is the column that every RocksDB database has. */
 export type EntryColumn = "log" | "default";
 export const ENTRY_COLUMNS: readonly EntryColumn[] = ["log", "default"];
 
@@ -36,7 +34,7 @@ export interface ColumnSpan {
   readonly to: number;
 }
 
-/** Where the entries from `from` to `to` are, in ascending order. */
+/** Returns the columns and index ranges that hold the entries from `from` to `to`, in ascending order. */
 export function columnSpans(active: ActiveColumn, from: number, to: number): readonly ColumnSpan[] {
   return [
     { column: otherColumn(active.column), from, to: Math.min(to, active.from - 1) },

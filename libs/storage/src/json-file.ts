@@ -5,7 +5,7 @@ import { replaceFile } from "@quorate/files";
 import type { ZodType } from "zod";
 import { StorageFormatError } from "./errors";
 
-/** A kind of small JSON file. A file without the field `format` has format 1. */
+/** The format version and schema of one kind of small JSON file. A file without the field `format` has version 1. */
 export interface JsonFormat<T> {
   /** The format that this build writes, and the newest that it reads. */
   readonly format: number;
@@ -24,19 +24,19 @@ export class CorruptJsonError extends Error {
  * @throws {CorruptJsonError}
  * @throws {StorageFormatError} A newer build wrote the file.
  */
-export function readJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function readJsonFile<T>(path: string, jsonFormat: JsonFormat<T>): T | undefined {
   const text = readTextIfExists(path);
-  return text === undefined ? undefined : parseStoredJson(text, kind, path);
+  return text === undefined ? undefined : parseStoredJson(text, jsonFormat, path);
 }
 
 /**
- * Reads a JSON file that a member can do without.
+ * Reads an optional JSON file, and ignores all errors.
  *
- * @returns `undefined` if it is missing, unreadable, corrupt or of a newer build.
+ * @returns `undefined` if the file is missing, unreadable, corrupt or written by a newer build.
  */
-export function tryReadJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function tryReadJsonFile<T>(path: string, jsonFormat: JsonFormat<T>): T | undefined {
   try {
-    return readJsonFile(path, kind);
+    return readJsonFile(path, jsonFormat);
   } catch {
     return undefined;
   }
@@ -48,9 +48,9 @@ export function tryReadJsonFile<T>(path: string, kind: JsonFormat<T>): T | undef
  * @returns `undefined` if the file is missing or corrupt.
  * @throws {StorageFormatError} A newer build wrote it.
  */
-export function readJsonFileUnlessCorrupt<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function readJsonFileUnlessCorrupt<T>(path: string, jsonFormat: JsonFormat<T>): T | undefined {
   try {
-    return readJsonFile(path, kind);
+    return readJsonFile(path, jsonFormat);
   } catch (error) {
     if (error instanceof CorruptJsonError) return undefined;
     throw error;
@@ -81,8 +81,8 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
 }
 
 /** Replaces the file durably, unless it has this content already. */
-export function writeJsonFile(path: string, kind: JsonFormat<unknown>, content: object, mode?: number): void {
-  const text = formatStoredJson(kind, content);
+export function writeJsonFile(path: string, jsonFormat: JsonFormat<unknown>, content: object, mode?: number): void {
+  const text = formatStoredJson(jsonFormat, content);
   if (text !== readTextIfExists(path)) replaceFile(path, text, mode);
 }
 
@@ -91,7 +91,7 @@ export function formatStoredJson({ format }: JsonFormat<unknown>, content: objec
   return `${jsonWithIds({ format, ...content }, 2)}\n`;
 }
 
-/** Writes each bigint as an id in hexadecimal, also as the key of a map. JSON's numbers would lose digits. */
+/** Serializes to JSON with each bigint as a hexadecimal id, also where the bigint is the key of a map. JSON numbers would lose digits. */
 export function jsonWithIds(content: object, indent?: number): string {
   const replacer = (_key: string, value: unknown): unknown => {
     if (!(value instanceof Map)) return typeof value === "bigint" ? hexId(value) : value;

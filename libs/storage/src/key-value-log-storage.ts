@@ -38,14 +38,11 @@ import type {
 } from "./log-storage";
 import { migrateLog } from "./migrations/one-column-log";
 
-/**
- * The size of the scratch buffer, which fits the row of a full batch of proposals. The store's batch copies
- * the row at once.
- */
+/** The size of the reusable buffer in which an entry's row is encoded. It fits the row of a full batch of proposals. Reuse is safe because a write batch copies the row at once. */
 const SCRATCH_ROW_BYTES = 1280 * 1024;
 let scratchRow: Uint8Array | undefined;
 
-/** The first rows of a new member's log. */
+/** The data with which a new member's log is created. */
 export interface LogBootstrap {
   readonly identity: LogIdentity;
   /** The membership before the first entry. */
@@ -63,8 +60,7 @@ export type KeyValueLogStorageOptions = LogReaderOptions;
 /**
  * A {@link LogStorage} on a {@link KeyValueStore} that nothing else uses. `log-rows.ts` describes the rows.
  *
- * Invariants: there is no gap between `compacted` and the last entry. The term runs give the term of every
- * entry. All rows of one `append` are in one synced batch, so a crash never leaves a part of it.
+ * Invariants: there is no gap between `compacted` and the last entry. The term runs (ranges of entries with the same term) give the term of every entry. All rows of one `append` are in one synced batch, so a crash never leaves a partial append.
  */
 export class KeyValueLogStorage implements LogStorage {
   readonly start: LogStart;
@@ -72,10 +68,10 @@ export class KeyValueLogStorage implements LogStorage {
   readonly #reader: LogReader;
   readonly #batch: KeyValueBatch<LogColumn>;
   #compacted: EntryId;
-  #compactedChain: number;
+  #compactedChainHash: number;
   #lastIndex: number;
-  /** `undefined` after a truncation: `last` reads it when needed. */
-  #lastChain: number | undefined;
+  /** The chain hash of the last entry. It is `undefined` after a truncation, until the getter `last` reads it from the store. */
+  #lastChainHash: number | undefined;
   #termRuns: readonly EntryId[];
 
   private constructor(store: KeyValueStore<LogColumn>, reader: LogReader, start: LogStart) {
@@ -84,9 +80,9 @@ export class KeyValueLogStorage implements LogStorage {
     this.#reader = reader;
     this.#batch = store.batch();
     this.#compacted = start.compacted;
-    this.#compactedChain = start.compactedChain;
+    this.#compactedChainHash = start.compactedChain;
     this.#lastIndex = start.tail.at(-1)?.index ?? start.compacted.index;
-    this.#lastChain = start.tail.at(-1)?.chain ?? start.compactedChain;
+    this.#lastChainHash = start.tail.at(-1)?.chain ?? start.compactedChain;
     this.#termRuns = start.termRuns;
   }
 
@@ -100,10 +96,10 @@ export class KeyValueLogStorage implements LogStorage {
     store: KeyValueStore<LogColumn>,
     bootstrap: LogBootstrap,
   ): KeyValueLogStorage {
-    const { identity: existing } = new LogReader(options, store).readOwner();
-    if (existing !== undefined) {
+    const { identity: existingIdentity } = new LogReader(options, store).readOwner();
+    if (existingIdentity !== undefined) {
       throw new StorageIdentityError(
-        `Cannot create a member in ${options.location}: it holds ${describeMember(existing)} already. ` +
+        `Cannot create a member in ${options.location}: it holds ${describeMember(existingIdentity)} already. ` +
           `Start that member instead, or choose another directory`,
       );
     }
@@ -125,7 +121,7 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   /**
-   * Opens the log in `store`. From then on the log owns the store. Reads the tail and one row per term run.
+   * Opens the log in `store`. From then on the log owns the store. Reads only the newest entries, and one row for each term in the log.
    *
    * @throws {StorageIdentityError} The store holds no member, or not the expected one.
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
@@ -134,7 +130,7 @@ export class KeyValueLogStorage implements LogStorage {
   static open(
     options: KeyValueLogStorageOptions,
     store: KeyValueStore<LogColumn>,
-    expected?: ExpectedLogOwner,
+    expectedOwner?: ExpectedLogOwner,
   ): KeyValueLogStorage {
     const reader = new LogReader(options, store);
     const { format = LOG_FORMAT, identity } = reader.readOwner();
@@ -144,7 +140,7 @@ export class KeyValueLogStorage implements LogStorage {
           `be removed from the cluster and added as a new one; never start it again under its old id`,
       );
     }
-    assertExpected(options.location, identity, expected);
+    assertExpectedOwner(options.location, identity, expectedOwner);
     migrateLog(store, identity, format);
     const start = reader.start(identity);
     const batch = store.batch();
@@ -154,7 +150,7 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   get extent(): LogExtent {
-    return { compacted: this.#compacted, chain: this.#compactedChain, last: this.#lastIndex as LogIndex };
+    return { compacted: this.#compacted, chain: this.#compactedChainHash, last: this.#lastIndex as LogIndex };
   }
 
   sizeBytes(): number {
@@ -163,9 +159,9 @@ export class KeyValueLogStorage implements LogStorage {
 
   get last(): LogPosition {
     const index = this.#lastIndex as LogIndex;
-    if (index === this.#compacted.index) return { at: this.#compacted, chain: this.#compactedChain };
-    this.#lastChain ??= this.#reader.entries(index, index, 1)[0]!.chain;
-    return { at: { term: this.#termRuns.at(-1)!.term, index }, chain: this.#lastChain };
+    if (index === this.#compacted.index) return { at: this.#compacted, chain: this.#compactedChainHash };
+    this.#lastChainHash ??= this.#reader.entries(index, index, 1)[0]!.chain;
+    return { at: { term: this.#termRuns.at(-1)!.term, index }, chain: this.#lastChainHash };
   }
 
   markAnchored(): void {
@@ -176,7 +172,7 @@ export class KeyValueLogStorage implements LogStorage {
 
   append(writes: readonly LogWrite[]): void {
     for (const write of writes) {
-      if (write.restart !== undefined) this.#restart(write.restart);
+      if (write.restart !== undefined) this.#restartAtSnapshot(write.restart);
       if (write.truncateFrom !== undefined) this.#truncate(write.truncateFrom);
       for (const entry of write.entries) this.#append(entry);
       if (write.hardState !== undefined) {
@@ -187,7 +183,7 @@ export class KeyValueLogStorage implements LogStorage {
         );
       }
     }
-    // If this throws, the fields of this object are ahead of the disk. It must not be used again.
+    // If the write throws, this object's fields are ahead of the disk, so the object must not be used again.
     if (this.#batch.size > 0) this.#batch.write({ sync: true });
   }
 
@@ -198,7 +194,7 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   read(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
-    if (from <= this.#compacted.index) return []; // a compaction removed them after the request
+    if (from <= this.#compacted.index) return []; // a compaction removed the entries after they were requested
     invariant(to <= this.#lastIndex, "only entries in the log are read", { to, lastIndex: this.#lastIndex });
     return this.#reader.entries(from, to, bytesMax);
   }
@@ -208,27 +204,26 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   compact(upTo: LogIndex, configuration: Configuration, entriesMax: number): LogCompacted {
-    const target = Math.min(upTo, this.#compacted.index + entriesMax) as LogIndex;
-    if (target > this.#compacted.index) {
-      invariant(target <= this.#lastIndex, "only what is in the log is removed", {
-        target,
+    const targetIndex = Math.min(upTo, this.#compacted.index + entriesMax) as LogIndex;
+    if (targetIndex > this.#compacted.index) {
+      invariant(targetIndex <= this.#lastIndex, "only what is in the log is removed", {
+        target: targetIndex,
         last: this.#lastIndex,
       });
       invariant(this.#batch.size === 0, "a compaction step has its own batch");
-      const [last] = this.#reader.entries(target, target, 1);
-      this.#removeUpTo({ ...last!, configuration });
+      const [lastRemovedEntry] = this.#reader.entries(targetIndex, targetIndex, 1);
+      this.#removeUpTo({ ...lastRemovedEntry!, configuration });
       const { from, column } = this.#reader.activeColumn;
-      const emptiedColumn = target >= from - 1 && otherColumn(column);
+      const emptiedColumn = targetIndex >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // The clearing comes after the batch, because it is not synced. A crash may then leave removed entries
-      // in the column, but never loses entries that the log still has.
-      if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(target + 1));
+      // The emptied column is cleared after the batch is written, because clearing is not synced. A crash may then leave compacted entries in the column, but never loses entries that the log still has.
+      if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(targetIndex + 1));
     }
-    return { at: this.#compacted, chain: this.#compactedChain };
+    return { at: this.#compacted, chain: this.#compactedChainHash };
   }
 
-  #restart({ snapshot, keepsEntries }: LogRestart): void {
+  #restartAtSnapshot({ snapshot, keepsEntries }: LogRestart): void {
     invariant(snapshot.index >= this.#compacted.index, "a log never begins earlier than it did", {
       snapshot: snapshot.index,
       compacted: this.#compacted.index,
@@ -239,29 +234,26 @@ export class KeyValueLogStorage implements LogStorage {
     this.#lastIndex = snapshot.index;
   }
 
-  /**
-   * Removes the entries up to `head`. The first entry that stays begins a term run, so that the log always
-   * has the term of its first entry.
-   */
+  /** Removes the entries up to and including `head`. The first remaining entry gets a term run (a row that records its term), so that the log always knows the term of its first entry. */
   #removeUpTo(head: SnapshotHead): void {
-    const first = head.index + 1;
-    const runs = this.#termRuns.filter((run) => run.index >= first);
-    for (const run of this.#termRuns) if (run.index < first) this.#batch.del("meta", termRunKey(run.index));
-    const runOfFirst = this.#termRuns.findLast((run) => run.index < first);
-    if (first <= this.#lastIndex && runs[0]?.index !== first && runOfFirst !== undefined) {
-      const key = termRunKey(first);
-      this.#batch.put("meta", key, encodeNumbersRow(key, [runOfFirst.term]));
-      runs.unshift({ term: runOfFirst.term, index: first as LogIndex });
+    const firstRemainingIndex = head.index + 1;
+    const remainingTermRuns = this.#termRuns.filter((run) => run.index >= firstRemainingIndex);
+    for (const run of this.#termRuns) if (run.index < firstRemainingIndex) this.#batch.del("meta", termRunKey(run.index));
+    const lastRemovedTermRun = this.#termRuns.findLast((run) => run.index < firstRemainingIndex);
+    if (firstRemainingIndex <= this.#lastIndex && remainingTermRuns[0]?.index !== firstRemainingIndex && lastRemovedTermRun !== undefined) {
+      const key = termRunKey(firstRemainingIndex);
+      this.#batch.put("meta", key, encodeNumbersRow(key, [lastRemovedTermRun.term]));
+      remainingTermRuns.unshift({ term: lastRemovedTermRun.term, index: firstRemainingIndex as LogIndex });
     }
-    this.#termRuns = runs;
+    this.#termRuns = remainingTermRuns;
     this.#setLogStart(head);
   }
 
-  /** New entries go to the other column from now on. */
+  /** Switches the active column: new entries go to the other of the two entry columns from now on. */
   #switchColumn(batch: KeyValueBatch<LogColumn>): void {
-    const active = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.activeColumn.column) };
-    batch.put("meta", META_KEYS.turn, encodeActiveColumnRow(META_KEYS.turn, active));
-    this.#reader.activeColumn = active;
+    const activeColumn = { from: this.#lastIndex + 1, column: otherColumn(this.#reader.activeColumn.column) };
+    batch.put("meta", META_KEYS.turn, encodeActiveColumnRow(META_KEYS.turn, activeColumn));
+    this.#reader.activeColumn = activeColumn;
   }
 
   /** Stores the new beginning of the log. */
@@ -273,20 +265,17 @@ export class KeyValueLogStorage implements LogStorage {
       encodeConfigurationRow(META_KEYS.configuration, configuration),
     );
     this.#compacted = { term, index };
-    this.#compactedChain = chain;
+    this.#compactedChainHash = chain;
   }
 
-  /**
-   * Removes the entries from `from` on. Deletes key by key, because a batch can't hold a range delete. A
-   * conflicting suffix is short.
-   */
+  /** Removes the entries at and after the index `from`. Deletes key by key, because a batch can't hold a range delete. That is cheap, because the conflicting suffix of a Raft log is short. */
   #truncate(from: LogIndex): void {
     invariant(from > this.#compacted.index, "only entries after the compacted one are dropped", { from });
     for (let index = from as number; index <= this.#lastIndex; index += 1)
       this.#batch.del(columnOf(this.#reader.activeColumn, index), entryKey(index));
     if (from > this.#lastIndex) return;
     this.#lastIndex = from - 1;
-    this.#lastChain = undefined;
+    this.#lastChainHash = undefined;
     for (const run of this.#termRuns) {
       if (run.index >= from) this.#batch.del("meta", termRunKey(run.index));
     }
@@ -307,7 +296,7 @@ export class KeyValueLogStorage implements LogStorage {
       encodeEntryRow(key, entry, (scratchRow ??= new Uint8Array(SCRATCH_ROW_BYTES))),
     );
     this.#lastIndex = entry.index;
-    this.#lastChain = entry.chain;
+    this.#lastChainHash = entry.chain;
     if (this.#termRuns.length > 0 && entry.term === lastTerm) return;
     const runKey = termRunKey(entry.index);
     this.#batch.put("meta", runKey, encodeNumbersRow(runKey, [entry.term]));
@@ -315,7 +304,7 @@ export class KeyValueLogStorage implements LogStorage {
   }
 }
 
-function assertExpected(
+function assertExpectedOwner(
   location: string,
   identity: LogIdentity,
   expected: ExpectedLogOwner | undefined,

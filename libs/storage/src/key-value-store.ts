@@ -1,9 +1,7 @@
 /**
- * An ordered map of bytes with named columns and atomic batches. It holds the applied state. All calls but
- * `load` are synchronous, so a store belongs to one thread.
+ * An ordered map of bytes with named columns and atomic batches, which holds the applied state. All calls except an iterator's `load` are synchronous, so a store belongs to one thread.
  *
- * Its reads have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store
- * without importing this contract.
+ * The read methods have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store without importing this interface.
  */
 export interface KeyValueStore<Column extends string = string> extends AsyncDisposable {
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
@@ -13,7 +11,7 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
    * @throws {StorageCorruptionError} A block doesn't match its checksum.
    */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
-  /** The current rows of one column. Later writes don't show. Must be closed. */
+  /** Returns an iterator over a snapshot of one column's rows, so later writes aren't visible. The iterator must be closed. */
   scan(
     column: Column,
     from: Uint8Array,
@@ -23,7 +21,7 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
   /**
    * Reads many rows faster than a scan, with their keys as strings ("names").
    *
-   * @returns `undefined` if it can't read these rows. Then the caller must scan.
+   * @returns `undefined` if the store can't read these rows this way. The caller must then use `scan`.
    */
   readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** A new batch for this store. */
@@ -37,43 +35,37 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
 export interface KeyValueScanOptions {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
-  /**
-   * Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large
-   * range.
-   */
+  /** A hint for read-ahead: the maximum number of rows that the caller expects to read. `Infinity` means that the caller reads a large range completely. */
   readonly expect?: number;
-  /** The most bytes to read ahead, for a reader that soon stops. */
+  /** The maximum number of bytes to read ahead, for a caller that will stop soon. */
   readonly aheadBytesMax?: number;
-  /**
-   * Whether `seek` may also go back. It suits single rows of a whole column in any order, because each seek
-   * reads only the next row.
-   */
+  /** Whether `seek` may also move backwards. This mode suits lookups of single rows in any order across a whole column, because each seek then reads only one row. */
   readonly seeksBack?: boolean;
-  /** Whether the caller will use `load`. */
+  /** Whether the caller will read asynchronously, with the iterator's `load`. */
   readonly usesLoad?: boolean;
 }
 
-/** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+/** A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with their keys as strings ("names"). */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** All keys of the range begin with this many bytes of `from`. The names lack them. */
+  /** The length of the prefix of `from` that all keys in the range share. The returned keys omit this prefix. */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
 }
 
 export interface NamedRows {
-  /** The keys as binary strings, ascending. At least one, unless `isLast`. */
+  /** The keys as binary strings, in ascending order. The list is empty only if `isLast` is true. */
   readonly names: readonly string[];
-  /** One for each name; none with `keysOnly`. They stay valid. */
+  /** The value of each key in `names`, or an empty list with `keysOnly`. The buffers stay valid after later reads. */
   readonly values: readonly Uint8Array[];
   /** The range has no more rows. */
   readonly isLast: boolean;
 }
 
 export interface KeyValueIterator extends Disposable {
-  /** `undefined` at the end. Returned rows stay valid. */
+  /** Returns the next row, or `undefined` at the end. A returned row stays valid after later calls. */
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
   /**
    * Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without
@@ -81,16 +73,14 @@ export interface KeyValueIterator extends Disposable {
    */
   seek(key: Uint8Array): void;
   /**
-   * Reads the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is
-   * called, the iterator may only be closed, and then there is no call. `next` throws the error of a read
-   * that failed. A store without a disk lacks this method.
+   * Prefetches the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is called, the caller may only close the iterator, and closing cancels the callback. If the read fails, `next` throws the error. An in-memory store lacks this method.
    *
    * @returns False if `next` can be called at once.
    */
   load?(loaded: () => void): boolean;
 }
 
-/** Writes in order, all or nothing. `put` and `del` copy the bytes. */
+/** A batch of writes that are applied atomically and in order. `put` and `del` copy the bytes. */
 export interface KeyValueBatch<Column extends string = string> {
   put(column: Column, key: Uint8Array, value: Uint8Array): void;
   del(column: Column, key: Uint8Array): void;

@@ -23,9 +23,7 @@ const EMPTY_RANGE_START = new Uint8Array(0);
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
   readonly location: string;
-  /**
-   * Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it.
-   */
+  /** The maximum total size of the newest entries that are loaded at startup (`start.tail`). The last entry and all uncommitted entries are loaded regardless of this limit. */
   readonly tailBytesMax: number;
 }
 
@@ -33,7 +31,7 @@ export interface LogReaderOptions {
 export class LogReader {
   readonly #options: LogReaderOptions;
   readonly #store: KeyValueStore<LogColumn>;
-  /** The active column. Whoever changes it in the store must also change it here. */
+  /** The column to which new entries are written. Code that changes the active column in the store must also update this field. */
   activeColumn: ActiveColumn = INITIAL_ACTIVE_COLUMN;
 
   constructor(options: LogReaderOptions, store: KeyValueStore<LogColumn>) {
@@ -63,10 +61,7 @@ export class LogReader {
     return decoded;
   }
 
-  /**
-   * Reads all that a start needs. The incarnation in the result is the next one, and the caller must store
-   * it.
-   */
+  /** Reads everything that a member needs from its log at startup. The returned incarnation (the count of starts) is already incremented, and the caller must store it. */
   start(identity: LogIdentity): LogStart {
     this.activeColumn = this.#readMeta("turn", decodeActiveColumnRow);
     const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => decodeNumbersRow(key, row, 1));
@@ -94,9 +89,9 @@ export class LogReader {
     const entries: Entry[] = [];
     let bytes = 0;
     for (const span of columnSpans(this.activeColumn, from, to)) {
-      const first = entryKey(span.from);
-      const end = entryKey(span.to + 1);
-      using rows = this.#store.scan(span.column, first, end, { expect: span.to - span.from + 1 });
+      const firstKey = entryKey(span.from);
+      const endKey = entryKey(span.to + 1);
+      using rows = this.#store.scan(span.column, firstKey, endKey, { expect: span.to - span.from + 1 });
       for (let index = span.from; index <= span.to; index += 1) {
         const row = rows.next();
         const entry = row === undefined ? undefined : this.#decodeEntry(row.key, row.value);
@@ -109,21 +104,18 @@ export class LogReader {
     return entries;
   }
 
-  /**
-   * Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start.
-   * Raft must see all uncommitted entries, to know whether one changes the voters. Leaders limit their size.
-   */
+  /** Reads the newest entries backwards, up to `tailBytesMax`, so that a long log doesn't slow down startup. All uncommitted entries are read regardless, because Raft must know whether any of them changes the voters. Leaders limit the total size of uncommitted entries. */
   #readTail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
     const newestFirst: Entry[] = [];
     let bytes = 0;
-    let run = termRuns.length - 1;
+    let termRunIndex = termRuns.length - 1;
     let expectedIndex: number | undefined;
     for (const entry of this.#entriesNewestFirst(compacted)) {
       expectedIndex ??= Math.max(entry.index, termRuns.at(-1)?.index ?? 0);
       if (entry.index !== expectedIndex) throw this.#corruptionError(`log entry ${expectedIndex} is missing`);
       expectedIndex -= 1;
-      while (run >= 0 && termRuns[run]!.index > entry.index) run -= 1;
-      if (termRuns[run]?.term !== entry.term) {
+      while (termRunIndex >= 0 && termRuns[termRunIndex]!.index > entry.index) termRunIndex -= 1;
+      if (termRuns[termRunIndex]?.term !== entry.term) {
         throw this.#corruptionError(
           `log entry ${entry.index} of term ${entry.term} does not fit the recorded terms`,
         );
@@ -133,12 +125,12 @@ export class LogReader {
       if (!isNeeded && bytes > this.#options.tailBytesMax) return newestFirst.reverse();
       newestFirst.push(entry);
     }
-    const missing = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;
-    if (missing > compacted.index) throw this.#corruptionError(`log entry ${missing} is missing`);
+    const highestUnreadIndex = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;
+    if (highestUnreadIndex > compacted.index) throw this.#corruptionError(`log entry ${highestUnreadIndex} is missing`);
     return newestFirst.reverse();
   }
 
-  /** All entries after `compacted`. Removed entries may still be in the columns. */
+  /** Yields all entries after `compacted`, newest first. Compacted entries may still be in the columns, and are skipped. */
   *#entriesNewestFirst(compacted: EntryId): Generator<Entry> {
     const spans = columnSpans(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {
@@ -154,11 +146,11 @@ export class LogReader {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const run = decodeTermRunRow(row.key, row.value);
       if (run === undefined) throw this.#corruptionError("a term run row is corrupt");
-      const before = runs.at(-1);
-      if (run.term <= (before?.term ?? 0)) {
+      const previousRun = runs.at(-1);
+      if (run.term <= (previousRun?.term ?? 0)) {
         throw this.#corruptionError(`term ${run.term} from index ${run.index} on does not rise`);
       }
-      if (before === undefined && run.index !== compacted.index + 1) {
+      if (previousRun === undefined && run.index !== compacted.index + 1) {
         throw this.#corruptionError(`the term of log entry ${compacted.index + 1} is not recorded`);
       }
       runs.push(run);
@@ -173,10 +165,10 @@ export class LogReader {
     throw this.#corruptionError(`log entry ${index} is corrupt: its checksum does not fit`);
   }
 
-  #readMeta<Read>(
+  #readMeta<Value>(
     name: keyof typeof META_KEYS,
-    decode: (key: Uint8Array, row: Uint8Array) => Read | undefined,
-  ): Read {
+    decode: (key: Uint8Array, row: Uint8Array) => Value | undefined,
+  ): Value {
     const key = META_KEYS[name];
     const row = this.#store.get("meta", key);
     if (row === undefined) throw this.#corruptionError(`the ${name} row is missing`);

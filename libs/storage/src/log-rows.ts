@@ -62,7 +62,7 @@ export const META_KEYS = {
 } as const;
 
 const TERM_RUN_PREFIX = utf8("term-run/");
-/** The range of all term runs: "0" follows "/" in byte order. */
+/** The key range of all `term-run/` rows. It ends at `term-run0`, because "0" follows "/" in byte order. */
 export const TERM_RUN_RANGE = { from: TERM_RUN_PREFIX, to: utf8("term-run0") } as const;
 
 export function entryKey(index: number): Uint8Array {
@@ -78,7 +78,7 @@ export function termRunKey(index: number): Uint8Array {
 /**
  * Encodes a log entry as a row.
  *
- * @param scratch Holds the row if it is large enough. New memory costs more than filling it.
+ * @param scratch A reusable buffer, which is used for the row if it is large enough. Allocating a buffer costs more than filling it.
  */
 export function encodeEntryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
   const length = CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length;
@@ -166,12 +166,12 @@ export function decodeHardStateRow(key: Uint8Array, row: Uint8Array): HardState 
 }
 
 export function encodeConfigurationRow(key: Uint8Array, configuration: Configuration): Uint8Array {
-  const groups = [configuration.incoming, configuration.outgoing, configuration.learners];
+  const memberIdLists = [configuration.incoming, configuration.outgoing, configuration.learners];
   const row = new Uint8Array(
-    CHECKSUM_BYTES + groups.reduce((bytes, group) => bytes + 4 + 8 * group.length, 0),
+    CHECKSUM_BYTES + memberIdLists.reduce((bytes, group) => bytes + 4 + 8 * group.length, 0),
   );
   let offset = CHECKSUM_BYTES;
-  for (const group of groups) {
+  for (const group of memberIdLists) {
     writeUint32(row, offset, group.length);
     offset += 4;
     for (const id of group) {
@@ -185,20 +185,20 @@ export function encodeConfigurationRow(key: Uint8Array, configuration: Configura
 export function decodeConfigurationRow(key: Uint8Array, row: Uint8Array): Configuration | undefined {
   const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
-  const groups: MemberId[][] = [];
+  const memberIdLists: MemberId[][] = [];
   let offset = 0;
   for (let group = 0; group < 3; group += 1) {
     if (offset + 4 > body.length) return undefined;
     const count = readUint32(body, offset);
     offset += 4;
     if (offset + 8 * count > body.length) return undefined;
-    const start = offset;
-    groups.push(
-      Array.from({ length: count }, (_, n) => viewOf(body).getBigUint64(start + 8 * n) as MemberId),
+    const listOffset = offset;
+    memberIdLists.push(
+      Array.from({ length: count }, (_, n) => viewOf(body).getBigUint64(listOffset + 8 * n) as MemberId),
     );
     offset += 8 * count;
   }
-  const [incoming = [], outgoing = [], learners = []] = groups;
+  const [incoming = [], outgoing = [], learners = []] = memberIdLists;
   return offset === body.length ? { incoming, outgoing, learners } : undefined;
 }
 
@@ -223,13 +223,13 @@ export function decodeIdentityRow(
 ): { readonly format: number; readonly identity: LogIdentity } | undefined {
   const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
-  // The checksum fits, so `encodeIdentityRow` wrote this. Later formats must keep these fields.
+  // The checksum is valid, so `encodeIdentityRow` wrote this JSON and it needs no validation. Later formats must keep these fields.
   const { format, clusterId, clusterName, memberId, memberName, directoryId, refoundedFrom } = JSON.parse(
     decodeUtf8(body),
   ) as { readonly [field in keyof LogIdentity]: string } & { readonly format: number };
   const ids = { clusterId: parseHexId(clusterId), memberId: parseHexId(memberId) as MemberId };
-  const origin = refoundedFrom === undefined ? {} : { refoundedFrom: parseHexId(refoundedFrom) };
-  return { format, identity: { ...ids, clusterName, memberName, directoryId, ...origin } };
+  const formerClusterField = refoundedFrom === undefined ? {} : { refoundedFrom: parseHexId(refoundedFrom) };
+  return { format, identity: { ...ids, clusterName, memberName, directoryId, ...formerClusterField } };
 }
 
 /** Writes the checksum into the first bytes of a finished row. */

@@ -6,31 +6,28 @@ export interface LogIdentity {
   readonly clusterName: string;
   readonly memberId: MemberId;
   readonly memberName: string;
-  /** Random, created with the directory. It distinguishes a copied directory from the original. */
+  /** A random id that is generated when the data directory is created. It distinguishes a copied directory from the original. */
   readonly directoryId: string;
   /** The former cluster, if this one was made from it by `--force-new-cluster`. */
   readonly refoundedFrom?: bigint;
 }
 
-/** The data of the log that a start needs. */
+/** The state that a member reads from its log at startup. */
 export interface LogStart {
   readonly identity: LogIdentity;
-  /** The number of this start of the member. It is durable before `open` returns. */
+  /** How often the member has started, including this start. The number is durable before `open` returns. */
   readonly incarnation: number;
   readonly hardState: HardState;
   /** The membership at `compacted`. */
   readonly configuration: Configuration;
-  /** The last removed entry; (0, 0) if none was removed. `compactedChain` is its chain hash. */
+  /** The last entry that compaction has removed; term 0 and index 0 if none was removed. `compactedChain` is that entry's chain hash. */
   readonly compacted: EntryId;
   readonly compactedChain: number;
-  /** The first entry of each term run, ascending. They give the term of every entry. */
+  /** The term and index of the first entry of each term in the log, in ascending order. The term of every entry follows from this list. */
   readonly termRuns: readonly EntryId[];
-  /**
-   * The newest entries up to `tailBytesMax`, and all uncommitted ones, without gaps. Their checksums were
-   * verified.
-   */
+  /** The newest entries up to `tailBytesMax`, and all uncommitted entries, without gaps. Their checksums were verified. */
   readonly tail: readonly Entry[];
-  /** True if this log has an anchor, so that a missing one means corruption. The oldest logs have none. */
+  /** True if an anchor file (a record of term, vote and log end outside the database) was written for this log. A missing anchor file then means corruption. Logs of the oldest versions have no anchor file. */
   readonly anchored: boolean;
 }
 
@@ -44,15 +41,15 @@ export interface LogWrite {
 
 /** A position in the log. */
 export interface LogPosition {
-  /** The entry there; (0, 0) before the first. */
+  /** The term and index of the entry at this position; both are 0 before the first entry. */
   readonly at: EntryId;
-  /** The chain hash there. */
+  /** The log's chain hash at this position. */
   readonly chain: number;
 }
 
 /** The present beginning and end of a log. */
 export interface LogExtent {
-  /** The last removed entry and its chain hash. */
+  /** The last entry that compaction has removed. `chain` is that entry's chain hash. */
   readonly compacted: EntryId;
   readonly chain: number;
   readonly last: LogIndex;
@@ -71,13 +68,13 @@ export interface LogStorage extends AsyncDisposable {
   /** Approximate bytes on disk; 0 in memory. */
   sizeBytes(): number;
   /**
-   * The last durable entry.
+   * The position of the last durable entry.
    *
-   * @throws {StorageCorruptionError} It is unreadable.
+   * @throws {StorageCorruptionError} The entry is unreadable.
    */
   readonly last: LogPosition;
   /**
-   * Stores, durably, that this log has an anchor. Call it after the anchor was written.
+   * Durably records that this log has an anchor file (a record of term, vote and log end outside the database). Call this after the anchor file was written.
    *
    * @throws {StorageWriteError}
    */
@@ -97,8 +94,7 @@ export interface LogStorage extends AsyncDisposable {
    */
   compact(upTo: LogIndex, configuration: Configuration, entriesMax: number): LogCompacted;
   /**
-   * Gives the log to another cluster. The new identity and `write` are stored in one synced batch. Open the
-   * log again afterwards.
+   * Reassigns the log to another cluster. The new identity and `write` are stored in one synced batch. The log must be opened again afterwards.
    *
    * @throws {StorageWriteError}
    */

@@ -2,13 +2,10 @@ import { invariant } from "@quorate/base";
 import BTree from "sorted-btree";
 import { StorageLockedError, StorageWriteError } from "./errors";
 
-/**
- * Keys are strings with one character per byte (`binaryString`). They have the order of the bytes, and
- * comparing them needs no native call.
- */
+/** One column of the in-memory disk. Keys are strings with one character per byte (`binaryString`). Such strings sort like the bytes, and comparing them needs no native call. */
 export type MemoryTree = BTree<string, Uint8Array>;
 
-/** One change of a batch. The disk keeps the bytes of a `put`. */
+/** One operation of a write batch. The disk keeps a reference to the value of a `put`, without copying it. */
 export type MemoryOperation<Column extends string> =
   | { readonly kind: "put"; readonly column: Column; readonly key: string; readonly value: Uint8Array }
   | { readonly kind: "del"; readonly column: Column; readonly key: string }
@@ -21,16 +18,16 @@ export interface MemoryDiskUser {
 }
 
 export interface MemoryDiskOptions {
-  /** The number of synced states that are kept for {@link MemoryDisk.loseSyncs}. Default 0. */
+  /** How many earlier synced states the disk retains, so that {@link MemoryDisk.loseSyncs} can roll back to them. Default 0. */
   readonly syncedKept?: number;
 }
 
-/** If there are more unsynced batches, the oldest become durable, as an operating system would do it. */
+/** The maximum number of unsynced batches. Beyond it the oldest batches become durable, as with an operating system's background writeback. */
 const UNSYNCED_BATCHES_MAX = 1_000;
 
 /**
- * The disk of a store in memory. It guarantees what a real disk does: batches become durable in order, a sync
- * makes all batches up to it durable, and a crash loses only the last ones after that.
+ * The simulated disk of an in-memory store. It guarantees what a real disk does: batches become durable in order, a sync
+ * makes all batches up to it durable, and a crash loses only the newest of the unsynced batches.
  *
  * ```text
  *   batches    1  2  3(sync)  4  5  6
@@ -40,87 +37,79 @@ const UNSYNCED_BATCHES_MAX = 1_000;
  */
 export class MemoryDisk<Column extends string = string> {
   readonly columns: readonly Column[];
-  #current: Map<Column, MemoryTree>;
-  #durable: Map<Column, MemoryTree>;
-  #unsynced: (readonly MemoryOperation<Column>[])[] = [];
+  #currentTrees: Map<Column, MemoryTree>;
+  #durableTrees: Map<Column, MemoryTree>;
+  #unsyncedBatches: (readonly MemoryOperation<Column>[])[] = [];
   /** Earlier durable states, oldest first. */
-  #synced: Map<Column, MemoryTree>[] = [];
-  readonly #syncedMax: number;
+  #earlierDurableStates: Map<Column, MemoryTree>[] = [];
+  readonly #earlierDurableStatesMax: number;
   #user: MemoryDiskUser | undefined;
-  #failing: "no" | "first-reaches" | "yes" = "no";
+  #writeFailureMode: "no" | "first-reaches" | "yes" = "no";
 
   constructor(columns: readonly Column[], options: MemoryDiskOptions = {}) {
     this.columns = columns;
-    this.#syncedMax = options.syncedKept ?? 0;
-    this.#current = new Map(columns.map((column) => [column, new BTree(undefined, compareKeys)]));
-    this.#durable = cloneTrees(this.#current);
+    this.#earlierDurableStatesMax = options.syncedKept ?? 0;
+    this.#currentTrees = new Map(columns.map((column) => [column, new BTree(undefined, compareKeys)]));
+    this.#durableTrees = cloneTrees(this.#currentTrees);
   }
 
   /** The maximum number of batches that a crash can lose. */
   get unsyncedBatches(): number {
-    return this.#unsynced.length;
+    return this.#unsyncedBatches.length;
   }
 
-  /**
-   * A power loss, or the end of the process if all batches are kept. The store that has the disk open is
-   * ended without notice. The first `keepUnsynced` (0 to {@link unsyncedBatches}) of the unsynced batches
-   * remain.
-   */
+  /** Simulates a power loss, or only a process crash if all unsynced batches are kept. The store that has the disk open becomes unusable. The first `keepUnsynced` unsynced batches (0 to {@link unsyncedBatches}) survive. */
   crash(keepUnsynced: number): void {
     invariant(
-      keepUnsynced >= 0 && keepUnsynced <= this.#unsynced.length,
+      keepUnsynced >= 0 && keepUnsynced <= this.#unsyncedBatches.length,
       "a crash keeps a prefix of the unsynced batches",
-      { keepUnsynced, unsynced: this.#unsynced.length },
+      { keepUnsynced, unsynced: this.#unsyncedBatches.length },
     );
-    for (const operations of this.#unsynced.slice(0, keepUnsynced)) applyAll(this.#durable, operations);
-    this.#current = cloneTrees(this.#durable);
-    this.#unsynced = [];
-    this.#failing = "no";
+    for (const operations of this.#unsyncedBatches.slice(0, keepUnsynced)) applyAll(this.#durableTrees, operations);
+    this.#currentTrees = cloneTrees(this.#durableTrees);
+    this.#unsyncedBatches = [];
+    this.#writeFailureMode = "no";
     const user = this.#user;
     this.#user = undefined;
     user?.end();
   }
 
   /**
-   * Every write fails until the next crash or {@link stopFailing}, as on a full or broken disk.
+   * Makes every write fail until the next crash or {@link stopFailing}, as on a full or broken disk.
    *
-   * @param storesFirstWrite True: the first failed write is stored anyway, unsynced. Its writer can't know
-   *   that.
+   * @param storesFirstWrite If true, the first failed write is stored anyway, unsynced, although its writer gets an error.
    */
   failWrites(storesFirstWrite: boolean): void {
-    this.#failing = storesFirstWrite ? "first-reaches" : "yes";
+    this.#writeFailureMode = storesFirstWrite ? "first-reaches" : "yes";
   }
 
   /** Writes succeed again. */
   stopFailing(): void {
-    this.#failing = "no";
+    this.#writeFailureMode = "no";
   }
 
   /** The number of synced states that {@link loseSyncs} can remove. */
   get syncedKept(): number {
-    return this.#synced.length;
+    return this.#earlierDurableStates.length;
   }
 
-  /**
-   * Removes the newest `syncs` (0 to {@link syncedKept}) synced states, like a flipped bit in a write-ahead
-   * log. The disk must not be open.
-   */
+  /** Rolls the disk back by `syncs` syncs (0 to {@link syncedKept}), as a flipped bit in a write-ahead log would. The disk must not be open. */
   loseSyncs(syncs: number): void {
-    invariant(this.#user === undefined && syncs <= this.#synced.length, "a closed disk loses what it kept", {
+    invariant(this.#user === undefined && syncs <= this.#earlierDurableStates.length, "a closed disk loses what it kept", {
       syncs,
-      kept: this.#synced.length,
+      kept: this.#earlierDurableStates.length,
     });
-    const before = this.#synced.splice(this.#synced.length - syncs)[0];
-    if (before === undefined) return;
-    this.#durable = before;
-    this.#current = cloneTrees(before);
-    this.#unsynced = [];
+    const restoredState = this.#earlierDurableStates.splice(this.#earlierDurableStates.length - syncs)[0];
+    if (restoredState === undefined) return;
+    this.#durableTrees = restoredState;
+    this.#currentTrees = cloneTrees(restoredState);
+    this.#unsyncedBatches = [];
   }
 
   /**
-   * Opens the disk for one user.
+   * Opens the disk for one store.
    *
-   * @throws {StorageLockedError} It is already open.
+   * @throws {StorageLockedError} The disk is already open.
    */
   lock(user: MemoryDiskUser): void {
     if (this.#user !== undefined)
@@ -137,42 +126,42 @@ export class MemoryDisk<Column extends string = string> {
 
   /** The current rows of a column. Don't change or keep the tree; clone it for a lasting view. */
   tree(column: Column): MemoryTree {
-    const tree = this.#current.get(column);
+    const tree = this.#currentTrees.get(column);
     invariant(tree !== undefined, "a column is declared before it is used", { column });
     return tree;
   }
 
   /** The rows of a column that survive the next crash. Don't change or keep the tree. */
   durableTree(column: Column): MemoryTree {
-    const tree = this.#durable.get(column);
+    const tree = this.#durableTrees.get(column);
     invariant(tree !== undefined, "a column is declared before it is used", { column });
     return tree;
   }
 
   /** Applies a batch. With `sync`, this batch and all before it survive every crash. */
   write(operations: readonly MemoryOperation<Column>[], sync: boolean): void {
-    if (this.#failing === "yes") throw new StorageWriteError("The memory disk fails");
-    applyAll(this.#current, operations);
-    if (this.#failing === "first-reaches") {
-      this.#failing = "yes";
-      this.#unsynced.push(operations);
+    if (this.#writeFailureMode === "yes") throw new StorageWriteError("The memory disk fails");
+    applyAll(this.#currentTrees, operations);
+    if (this.#writeFailureMode === "first-reaches") {
+      this.#writeFailureMode = "yes";
+      this.#unsyncedBatches.push(operations);
       throw new StorageWriteError("The memory disk fails");
     }
     if (sync) return this.#sync();
-    this.#unsynced.push(operations);
-    if (this.#unsynced.length <= UNSYNCED_BATCHES_MAX) return;
-    // Moves half of them at a time, because each move shifts the array.
-    const flushed = this.#unsynced.splice(0, UNSYNCED_BATCHES_MAX / 2);
-    for (const batch of flushed) applyAll(this.#durable, batch);
+    this.#unsyncedBatches.push(operations);
+    if (this.#unsyncedBatches.length <= UNSYNCED_BATCHES_MAX) return;
+    // Makes half of the unsynced batches durable at once, because removing them one by one would shift the array each time.
+    const flushed = this.#unsyncedBatches.splice(0, UNSYNCED_BATCHES_MAX / 2);
+    for (const batch of flushed) applyAll(this.#durableTrees, batch);
   }
 
   #sync(): void {
-    if (this.#syncedMax > 0) {
-      this.#synced.push(this.#durable);
-      if (this.#synced.length > this.#syncedMax) this.#synced.shift();
+    if (this.#earlierDurableStatesMax > 0) {
+      this.#earlierDurableStates.push(this.#durableTrees);
+      if (this.#earlierDurableStates.length > this.#earlierDurableStatesMax) this.#earlierDurableStates.shift();
     }
-    this.#durable = cloneTrees(this.#current);
-    this.#unsynced = [];
+    this.#durableTrees = cloneTrees(this.#currentTrees);
+    this.#unsyncedBatches = [];
   }
 }
 
@@ -189,7 +178,7 @@ function applyAll<Column extends string>(
   }
 }
 
-/** O(1) per tree: nodes are shared until one of the trees changes. */
+/** Clones each column's tree in O(1): the trees share their nodes until one of them changes. */
 function cloneTrees<Column extends string>(trees: ReadonlyMap<Column, MemoryTree>): Map<Column, MemoryTree> {
   return new Map([...trees].map(([column, tree]) => [column, tree.clone()]));
 }

@@ -10,7 +10,7 @@ export interface MemoryIteratorOptions extends KeyValueScanOptions {
   readonly to: string | undefined;
 }
 
-/** Reads a clone of a tree, so that later writes don't show. */
+/** An iterator over a clone of a column's tree, so that later writes aren't visible. */
 export class MemoryIterator implements KeyValueIterator {
   readonly #options: MemoryIteratorOptions;
   readonly #assertStoreOpen: () => void;
@@ -28,7 +28,7 @@ export class MemoryIterator implements KeyValueIterator {
   }
 
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined {
-    this.#openTree();
+    this.#requireOpenTree();
     const row = this.#rows.next();
     if (row.done === true) return undefined;
     const [key, value] = row.value;
@@ -41,11 +41,11 @@ export class MemoryIterator implements KeyValueIterator {
   }
 
   seek(target: Uint8Array): void {
-    const tree = this.#openTree();
+    const tree = this.#requireOpenTree();
     const { from, to, reverse = false, seeksBack = false } = this.#options;
     const key = binaryString(target);
     if (seeksBack) this.#lastKey = undefined;
-    // Only moves forward. A target behind the reader, or before the range, has no effect.
+    // A seek only moves forward. A target that the iterator has passed, or that is before the range, has no effect.
     if (!reverse) {
       if (key <= (this.#lastKey ?? from)) return;
       this.#rows = tree.entries(key);
@@ -65,7 +65,7 @@ export class MemoryIterator implements KeyValueIterator {
     return reverse ? key >= from : to === undefined || key < to;
   }
 
-  #openTree(): MemoryTree {
+  #requireOpenTree(): MemoryTree {
     this.#assertStoreOpen();
     if (this.#tree === undefined) throw new StorageClosedError("Cannot read on: the iterator is closed");
     return this.#tree;

@@ -14,17 +14,17 @@ export class MemoryKeyValueStore<Column extends string = string> implements KeyV
   readonly #session: MemoryDiskUser & { open: boolean };
 
   /**
-   * @param from The columns of a new disk, or the disk of an earlier store.
+   * @param columnsOrDisk The columns of a new disk, or the disk of an earlier store.
    * @throws {StorageLockedError} Another store has the disk open.
    */
-  constructor(from: readonly Column[] | MemoryDisk<Column>) {
-    this.#disk = from instanceof MemoryDisk ? from : new MemoryDisk(from);
+  constructor(columnsOrDisk: readonly Column[] | MemoryDisk<Column>) {
+    this.#disk = columnsOrDisk instanceof MemoryDisk ? columnsOrDisk : new MemoryDisk(columnsOrDisk);
     const session = { open: true, end: (): void => void (session.open = false) };
     this.#session = session;
     this.#disk.lock(session);
   }
 
-  /** The disk with the rows. Tests crash it and open a new store from it. */
+  /** The simulated disk that holds the rows. Tests crash the disk, and open a new store on it. */
   get disk(): MemoryDisk<Column> {
     return this.#disk;
   }
@@ -116,7 +116,7 @@ class MemoryBatch<Column extends string> implements KeyValueBatch<Column> {
     this.#operations = [];
   }
 
-  // Checked here and not when the batch is applied, because a batch that fails half-way wouldn't be atomic.
+  // The column is checked when an operation is added. If it were checked when the batch is applied, the batch could fail halfway and wouldn't be atomic.
   #assertColumn(column: Column): void {
     invariant(this.#columns.includes(column), "a column is declared before it is used", { column });
   }

@@ -8,30 +8,23 @@ import {
 } from "./anchor-slot";
 import { StorageFormatError } from "./errors";
 
-/** Holds the two slots of an anchor, one after the other. */
+/** The storage, usually a file, for the two slots of the anchor (the record of a member's term, vote and log end). */
 export interface AnchorMedium extends Disposable {
-  /** Where the anchor is, for error texts: usually a path. */
+  /** Where the anchor is stored, for error messages: usually a file path. */
   readonly location: string;
-  /**
-   * Returns all bytes, or none if nothing was ever written.
-   *
-   * @returns All bytes; none if nothing was ever written.
-   */
+  /** Returns all stored bytes, or an empty array if nothing was ever written. */
   read(): Uint8Array;
   /**
-   * Writes bytes, which are durable when it returns.
+   * Writes bytes at an offset. The bytes are durable when the call returns.
    *
    * @throws {StorageWriteError}
    */
   write(offset: number, bytes: Uint8Array): void;
 }
 
-const SLOTS = [0, 1] as const;
+const SLOT_INDEXES = [0, 1] as const;
 
-/**
- * An {@link Anchor} of two slots that are written in turn. A crash during a write corrupts the older slot,
- * and the newer one still holds the last record that others could rely on.
- */
+/** An {@link Anchor} file with two slots that are written alternately. A crash during a write corrupts only the older slot. The newer slot still holds the last record that other members could rely on. */
 export class SlottedAnchor implements Anchor {
   readonly recordAtOpen: AnchorRecord | undefined;
   readonly corruptSlots: number;
@@ -42,30 +35,30 @@ export class SlottedAnchor implements Anchor {
 
   private constructor(medium: AnchorMedium, slots: readonly AnchorSlot[]) {
     this.#medium = medium;
-    let newest = -1;
-    let sequence = 0;
+    let newestSlotIndex = -1;
+    let newestSequence = 0;
     let newestRecord: AnchorRecord | undefined;
     slots.forEach((slot, slotIndex) => {
-      if (slot.kind === "record" && slot.sequence > sequence) {
-        newest = slotIndex;
-        sequence = slot.sequence;
+      if (slot.kind === "record" && slot.sequence > newestSequence) {
+        newestSlotIndex = slotIndex;
+        newestSequence = slot.sequence;
         newestRecord = slot.record;
       }
     });
     this.recordAtOpen = newestRecord;
     this.corruptSlots = slots.filter(({ kind }) => kind === "damaged").length;
-    this.#sequence = sequence;
-    this.#nextSlot = newest === 0 ? 1 : 0;
+    this.#sequence = newestSequence;
+    this.#nextSlot = newestSlotIndex === 0 ? 1 : 0;
   }
 
   /**
-   * Reads both slots, and opens the anchor.
+   * Opens the anchor file by reading both of its slots.
    *
-   * @throws {StorageFormatError} A newer version wrote it. Nothing was changed.
+   * @throws {StorageFormatError} A newer version wrote the file. Nothing was changed.
    */
   static open(medium: AnchorMedium): SlottedAnchor {
     const bytes = medium.read();
-    const slots = SLOTS.map((slot) =>
+    const slots = SLOT_INDEXES.map((slot) =>
       decodeAnchorSlot(bytes.subarray(slot * ANCHOR_SLOT_BYTES, (slot + 1) * ANCHOR_SLOT_BYTES)),
     );
     for (const slot of slots) {

@@ -1,5 +1,4 @@
-// Wraps an OTLP exporter of the SDK, to report the items that a collector rejects in a partial success. The
-// SDK reports that only to its diagnostic log.
+// Wraps an OTLP exporter of the OpenTelemetry SDK, to report the items that a collector rejects in a "partial success" response. The SDK itself reports them only to its diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { PartialSuccess } from "./export-failures";
@@ -12,29 +11,26 @@ interface Exporter<Items, Result> {
   shutdown(): Promise<void>;
 }
 
-const PARTIAL_SUCCESS = "Received Partial Success response:";
+const PARTIAL_SUCCESS_LOG_MESSAGE = "Received Partial Success response:";
 const MESSAGE_LENGTH_MAX = 300;
 
-/**
- * The `partial_success` of the response that is being handled, as JSON. The SDK logs it synchronously, just
- * before it calls back.
- */
-let partialSuccess: string | undefined;
+/** The `partial_success` field of the OTLP response that is being handled, as JSON. It is captured from the SDK's diagnostic log, which the SDK writes synchronously just before it calls the export's callback. */
+let partialSuccessJson: string | undefined;
 
 export class CollectorExporter<Items, Result> implements Exporter<Items, Result> {
   readonly #exporter: Exporter<Items, Result>;
 
   constructor(
-    create: (options: ExporterOptions) => Exporter<Items, Result>,
+    createExporter: (options: ExporterOptions) => Exporter<Items, Result>,
     private readonly collector: Collector,
     private readonly notify: (notice: PartialSuccess) => void,
   ) {
     const ignore = (): void => undefined;
     const warn = (message: string, json: unknown): void => {
-      if (message === PARTIAL_SUCCESS) partialSuccess = String(json);
+      if (message === PARTIAL_SUCCESS_LOG_MESSAGE) partialSuccessJson = String(json);
     };
     diag.setLogger({ error: ignore, warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN);
-    this.#exporter = create(exporterOptions(collector));
+    this.#exporter = createExporter(exporterOptions(collector));
   }
 
   forceFlush(): Promise<void> {
@@ -47,8 +43,8 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
 
   export(items: Items, done: (result: Result) => void): void {
     this.#exporter.export(items, (result) => {
-      const json = partialSuccess;
-      partialSuccess = undefined;
+      const json = partialSuccessJson;
+      partialSuccessJson = undefined;
       if (json !== undefined) this.#reportRejected(json);
       done(result);
     });
@@ -56,7 +52,7 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
 
   #reportRejected(json: string): void {
     const fields = JSON.parse(json) as Readonly<Record<string, string | number | undefined>>;
-    const count = Math.max(
+    const rejectedCount = Math.max(
       0,
       Number(fields.rejectedSpans ?? fields.rejectedDataPoints ?? fields.rejectedLogRecords) || 0,
     );
@@ -66,7 +62,7 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
       (text, secret) => text.replaceAll(secret, "…"),
       `${fields.errorMessage ?? ""}`,
     );
-    if (count > 0 || message !== "")
-      this.notify({ rejectedCount: count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
+    if (rejectedCount > 0 || message !== "")
+      this.notify({ rejectedCount, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
   }
 }

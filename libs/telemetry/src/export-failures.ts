@@ -2,18 +2,12 @@ import { hideCredentials, systemClock, type Clock } from "@quorate/base";
 import type { LogFields, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
-/**
- * Each warning is logged at most once in this interval. The warning is exported too, so without a limit each
- * failure would cause the next.
- */
+/** Each warning is logged at most once in this interval. The warning is itself exported as a log record, so without a limit each failed export would cause the next. */
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
-const FAILING_MS = 60_000;
+const COUNTS_AS_FAILING_MS = 60_000;
 
-/**
- * The `partial_success` of an OTLP response. If nothing was rejected, it is only a warning from the
- * collector.
- */
+/** The `partial_success` field of an OTLP response. If `rejectedCount` is 0, the reason is only a warning from the collector. */
 export interface PartialSuccess {
   readonly rejectedCount: number;
   readonly reason: string;
@@ -21,20 +15,17 @@ export interface PartialSuccess {
 
 /** Counts and logs the telemetry that did not reach a collector. */
 export class ExportFailures {
-  /**
-   * How many spans and log records were dropped, and how many data points were rejected. A failed export of
-   * metrics doesn't count, because the next one makes up for it.
-   */
+  /** How many spans and log records were dropped, and how many metric data points were rejected. A failed export of metrics doesn't count, because the next export carries the cumulative values. */
   readonly dropped = { traces: 0, logs: 0, metrics: 0 };
   /** The logger of the process. `startLog` sets it. */
   logger: Pick<Logger, "warn"> | undefined;
-  readonly #warnedAt = new Map<string, number>();
-  readonly #failedAt = new Map<string, number>();
+  readonly #warnedAtByMessage = new Map<string, number>();
+  readonly #failedAtByOrigin = new Map<string, number>();
 
   constructor(private readonly clock: Pick<Clock, "now">) {}
 
   report(signal: Signal, url: string, reason: string): void {
-    this.#failedAt.set(new URL(url).origin, this.clock.now());
+    this.#failedAtByOrigin.set(new URL(url).origin, this.clock.now());
     this.#warn(`cannot export ${signal} to the collector`, url, { reason });
   }
 
@@ -49,13 +40,13 @@ export class ExportFailures {
   }
 
   isFailing(url: string): boolean {
-    return this.clock.now() - (this.#failedAt.get(new URL(url).origin) ?? -Infinity) < FAILING_MS;
+    return this.clock.now() - (this.#failedAtByOrigin.get(new URL(url).origin) ?? -Infinity) < COUNTS_AS_FAILING_MS;
   }
 
   #warn(message: string, url: string, fields: LogFields): void {
     const now = this.clock.now();
-    if (now - (this.#warnedAt.get(message) ?? -Infinity) < WARNING_INTERVAL_MS) return;
-    this.#warnedAt.set(message, now);
+    if (now - (this.#warnedAtByMessage.get(message) ?? -Infinity) < WARNING_INTERVAL_MS) return;
+    this.#warnedAtByMessage.set(message, now);
     this.logger?.warn(message, { url: hideCredentials(url), ...fields });
   }
 }

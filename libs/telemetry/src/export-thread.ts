@@ -1,7 +1,4 @@
-// Exports logs and metrics from a worker thread. The last lines of a log say why its process exits, and most
-// exits are immediate: after a broken invariant the event loop must not run again. So another thread exports,
-// and the exiting thread blocks briefly until that one is done. The thread also keeps the encoding of metrics
-// away from Raft and from requests.
+// Exports logs and metrics from a worker thread. The last log lines say why a process exits, and most exits are immediate: after a broken invariant the event loop must not run again. So the exiting thread blocks briefly while the worker thread finishes the export. The worker also keeps the encoding of metrics from delaying Raft and requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { ExportFailures, PartialSuccess } from "./export-failures";
@@ -12,7 +9,7 @@ import type { OtlpSettings } from "./otlp-settings";
 export type ExportRequest =
   | { readonly kind: "line"; readonly line: string }
   | { readonly kind: "metrics"; readonly snapshot: MetricSnapshot }
-  /** The thread sets `begun` at once, and `done` when it has sent everything. */
+  /** The export thread sets the shared flag `begun` when it receives this request, and `done` when it has sent everything. */
   | { readonly kind: "flush"; readonly begun: Int32Array; readonly done: Int32Array };
 
 /** The result of one export. */
@@ -30,13 +27,10 @@ export interface PartialSuccessMessage {
 
 /** The limit on the total length of the log lines that are queued for the collector, in characters. */
 const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
-/** How long an exit waits for the collector: usually, and if it has failed recently. */
+/** How long an exiting process waits for the last export: normally, and if the collector has failed recently. */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
-/**
- * How long an exit waits for the thread itself. With little CPU, a start can fail before the thread has
- * loaded its code.
- */
-const THREAD_START_MS = 3000;
+/** How long an exiting process waits for the export thread to start. With little CPU, the process can fail at startup before that thread has loaded its code. */
+const THREAD_START_TIMEOUT_MS = 3000;
 /** The heap limits of the worker. V8's default would let the young generation alone take 48 MiB. */
 const WORKER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;
 
@@ -52,8 +46,8 @@ export class ExportThread implements LogDestination {
     private readonly failures: ExportFailures,
   ) {
     // In a bundle, `__dirname` is the directory of the program.
-    const entry = join(__dirname, "threads", "otlp-thread.js");
-    this.#worker = new Worker(entry, {
+    const workerScriptPath = join(__dirname, "threads", "otlp-thread.js");
+    this.#worker = new Worker(workerScriptPath, {
       name: "otlp",
       workerData: settings,
       resourceLimits: WORKER_HEAP_LIMITS,
@@ -97,12 +91,12 @@ export class ExportThread implements LogDestination {
   /** Blocks until everything is sent, or until a timeout. Call it only when the process exits. */
   flush(): void {
     if (this.#worker === undefined) return;
-    const begun = sharedFlag();
-    const done = sharedFlag();
-    this.#post({ kind: "flush", begun, done });
-    Atomics.wait(begun, 0, 0, THREAD_START_MS);
+    const begunFlag = sharedFlag();
+    const doneFlag = sharedFlag();
+    this.#post({ kind: "flush", begun: begunFlag, done: doneFlag });
+    Atomics.wait(begunFlag, 0, 0, THREAD_START_TIMEOUT_MS);
     const { collector } = (this.settings.logs ?? this.settings.metrics)!;
-    Atomics.wait(done, 0, 0, EXIT_WAIT_MS[this.failures.isFailing(collector.url) ? "failing" : "usual"]);
+    Atomics.wait(doneFlag, 0, 0, EXIT_WAIT_MS[this.failures.isFailing(collector.url) ? "failing" : "usual"]);
   }
 
   #post(request: ExportRequest): void {

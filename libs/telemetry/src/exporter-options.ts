@@ -26,13 +26,11 @@ export function exporterOptions(collector: Collector): ExporterOptions {
 }
 
 function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
-  // The agent needs a timeout, because the SDK's own starts only once the connection is established.
+  // The HTTP agent needs its own timeout, because the SDK's timeout starts only once the connection is established.
   return { keepAlive: true, timeout: timeoutMs, ...proxyAgentOptions(proxy) };
 }
 
-/**
- * Says why an export has failed. It leaves out the collector's response text, which may echo a secret header.
- */
+/** Describes why an export failed. The description omits the collector's response body, which may echo a secret header. */
 export function exportFailureText(error: Error, { proxy }: Pick<Collector, "proxy">): string {
   const { code } = error as { code?: number | string };
   const text =
@@ -44,14 +42,10 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/**
- * An HTTPS agent that reads the certificates for each connection, so that renewed files apply, and an
- * unreadable file fails the export. The SDK reads them only once, and trusts the system's CAs if it can't
- * read the given one.
- */
+/** An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect, and an unreadable file fails the export. The SDK would read the files only once, and would trust the system's CAs if it couldn't read the configured CA. */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
-    // A resumed session would keep a certificate that has been replaced.
+    // TLS session caching is off, because a resumed session would keep using a certificate that has been replaced.
     super({ ...agentOptions(collector), maxCachedSessions: 0 });
   }
 
@@ -59,7 +53,7 @@ class TlsAgent extends HttpsAgent {
     options: RequestOptions,
     done?: (error: Error | null, socket: Duplex) => void,
   ): undefined {
-    this.#certificates()
+    this.#readCertificates()
       .then((certificates) => {
         const tlsOptions = { ...options, ...certificates };
         // With a proxy, Node calls back once the tunnel is established.
@@ -69,7 +63,7 @@ class TlsAgent extends HttpsAgent {
       .catch((error: unknown) => done?.(asError(error), undefined as never));
   }
 
-  async #certificates(): Promise<Record<"ca" | "cert" | "key", Buffer | undefined>> {
+  async #readCertificates(): Promise<Record<"ca" | "cert" | "key", Buffer | undefined>> {
     const { ca, cert, key } = this.collector.tlsFiles;
     if ((cert === undefined) !== (key === undefined))
       throw new Error(
@@ -83,10 +77,7 @@ class TlsAgent extends HttpsAgent {
   }
 }
 
-/**
- * Reads a certificate or key file. The error leaves out the path, because someone may have put the key itself
- * into the variable.
- */
+/** Reads a certificate or key file. The error omits the path, because someone may have put the private key itself into the environment variable instead of a path. */
 async function readPemFile(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
   return await readSmallFileAsync(path).catch((error: unknown) => {

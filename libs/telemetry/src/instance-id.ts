@@ -6,15 +6,12 @@ import { hash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 
-let suffix: string | undefined;
+let instanceIdSuffix: string | undefined;
 
-/**
- * Returns the id of this process, such as `m1-3f9a61c2`. The first call decides the suffix, so that all
- * signals have the same.
- */
+/** Returns the instance id of this process, such as `m1-3f9a61c2`. The first call fixes the suffix, so that traces, metrics and logs all carry the same id. */
 export function instanceId(name: string, dataDir?: string): string {
-  suffix ??= hash("sha256", directoryFingerprint(dataDir) ?? randomUUID()).slice(0, 8);
-  return `${name}-${suffix}`;
+  instanceIdSuffix ??= hash("sha256", directoryFingerprint(dataDir) ?? randomUUID()).slice(0, 8);
+  return `${name}-${instanceIdSuffix}`;
 }
 
 function directoryFingerprint(dataDir: string | undefined): string | undefined {

@@ -2,39 +2,37 @@
 import { constants, fstatSync, openSync, write, writeSync } from "node:fs";
 import { backgroundClock } from "@quorate/base";
 
-/*
- * A log that can't be written must neither stop nor end the process: its disk may be full or hang, and the reader of its pipe may be gone
- * or stuck. So lines wait in a bounded buffer, and further ones are dropped and counted.
+/**
+ * A log that can't be written must neither block nor crash the process: the disk may be full or hang, and the reader of a pipe may be gone or stuck. So lines wait in a bounded buffer. When the buffer is full, further lines are dropped and counted.
  *
- * A file is written by another thread. A pipe is written by this one, without blocking: a thread that hangs in a pipe would keep the process
- * from ending.
+ * A file is written on Node's thread pool. A pipe is written on this thread with non-blocking writes, because a pool thread that hangs on a pipe would keep the process from exiting.
  */
 
 const BUFFERED_BYTES_MAX = 1024 * 1024;
-/** The time until a full pipe is tried again. */
+/** The delay before a write to a full pipe is retried. */
 const FULL_PIPE_RETRY_MS = 20;
-/** The time until any other failed write is tried again. */
+/** The delay before a write is retried that failed for a reason other than a full pipe. */
 const FAILURE_RETRY_MS = 1000;
 /** How long an exiting process waits for the reader of its pipe. */
 const FLUSH_TIMEOUT_MS = 500;
 
 let droppedLines = 0;
 
-/** The lines that all logs of this process have dropped. */
+/** Returns how many log lines all outputs of this process have dropped. */
 export function droppedLogLines(): number {
   return droppedLines;
 }
 
-/** Appends lines to a file, a pipe, a socket or a terminal, without waiting for it. */
+/** Appends lines to a file, a pipe, a socket or a terminal, without blocking. */
 export class LogOutput {
   readonly #descriptor: number;
   readonly #isFile: boolean;
-  readonly #buffered: Buffer[] = [];
+  readonly #bufferedChunks: Buffer[] = [];
   #bufferedBytes = 0;
   /** True while a write is in progress or scheduled. */
-  #isBusy = false;
+  #isWritePending = false;
   /** How many lines were dropped since the log last reported a drop. */
-  #dropped = 0;
+  #unreportedDroppedLines = 0;
 
   /**
    * @param target A path or a file descriptor.
@@ -52,24 +50,24 @@ export class LogOutput {
 
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#dropped > 0 || this.#bufferedBytes + bytes.length > BUFFERED_BYTES_MAX) {
-      this.#dropped += 1;
+    if (this.#unreportedDroppedLines > 0 || this.#bufferedBytes + bytes.length > BUFFERED_BYTES_MAX) {
+      this.#unreportedDroppedLines += 1;
       droppedLines += 1;
     } else {
-      this.#buffered.push(bytes);
+      this.#bufferedChunks.push(bytes);
       this.#bufferedBytes += bytes.length;
     }
-    if (this.#isBusy) return;
-    this.#isBusy = true;
-    // The lines of one event loop iteration share a write, so that `flush` keeps their order.
+    if (this.#isWritePending) return;
+    this.#isWritePending = true;
+    // The write to a file is deferred to the end of this event loop iteration. If the process exits before then, `flush` still writes the iteration's lines in order.
     if (this.#isFile) setImmediate(() => this.#writeNext());
     else this.#writeNext();
   }
 
-  /** Writes the buffered lines synchronously, because the process is exiting. The last lines say why. */
+  /** Writes the buffered lines synchronously. Called when the process exits, because the last log lines give the reason for the exit. */
   flush(): void {
     const deadline = performance.now() + FLUSH_TIMEOUT_MS;
-    let remaining = Buffer.concat(this.#buffered.splice(0));
+    let remaining = Buffer.concat(this.#bufferedChunks.splice(0));
     this.#bufferedBytes -= remaining.length;
     while (remaining.length > 0 && performance.now() < deadline) {
       const { error, written } = tryWrite(this.#descriptor, remaining);
@@ -81,7 +79,7 @@ export class LogOutput {
 
   #writeNext(): void {
     const chunk =
-      this.#buffered.length === 1 ? this.#buffered.pop()! : Buffer.concat(this.#buffered.splice(0));
+      this.#bufferedChunks.length === 1 ? this.#bufferedChunks.pop()! : Buffer.concat(this.#bufferedChunks.splice(0));
     if (this.#isFile)
       return write(this.#descriptor, chunk, (error, written) => this.#onWritten(chunk, error, written));
     const { error, written } = tryWrite(this.#descriptor, chunk);
@@ -91,17 +89,17 @@ export class LogOutput {
   #onWritten(chunk: Buffer, error: NodeJS.ErrnoException | null, written: number): void {
     const writtenBytes = error === null ? written : 0;
     this.#bufferedBytes -= writtenBytes;
-    if (writtenBytes < chunk.length) this.#buffered.unshift(chunk.subarray(writtenBytes));
+    if (writtenBytes < chunk.length) this.#bufferedChunks.unshift(chunk.subarray(writtenBytes));
     if (error !== null) {
       const retryMs = error.code === "EAGAIN" ? FULL_PIPE_RETRY_MS : FAILURE_RETRY_MS;
       backgroundClock.setTimer(retryMs, () => this.#writeNext());
       return;
     }
-    if (this.#buffered.length > 0) return this.#writeNext();
-    this.#isBusy = false;
-    const dropped = this.#dropped;
-    this.#dropped = 0;
-    if (dropped > 0) this.onRecovered(dropped);
+    if (this.#bufferedChunks.length > 0) return this.#writeNext();
+    this.#isWritePending = false;
+    const droppedLineCount = this.#unreportedDroppedLines;
+    this.#unreportedDroppedLines = 0;
+    if (droppedLineCount > 0) this.onRecovered(droppedLineCount);
   }
 }
 
@@ -116,10 +114,7 @@ function tryWrite(
   }
 }
 
-/**
- * Returns a non-blocking descriptor for a pipe or terminal. It opens a new one, because other processes may
- * share the given descriptor and change its mode.
- */
+/** Returns a non-blocking descriptor for a pipe or terminal. Opens a new descriptor, because other processes may share the given descriptor and change its blocking mode. */
 function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(

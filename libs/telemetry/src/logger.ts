@@ -52,9 +52,7 @@ export interface LogDestination {
 /** The functions that write out the buffered lines of this process's loggers. */
 const flushCallbacks: (() => void)[] = [];
 
-/**
- * Writes all buffered lines. It runs automatically when the process exits, but not when `execve` replaces it.
- */
+/** Writes all buffered log lines. This runs automatically when the process exits, but not when `execve` replaces the process. */
 export function flushLogs(): void {
   for (const flush of flushCallbacks) flush();
 }
@@ -63,10 +61,7 @@ export function flushAtExit(flush: () => void): void {
   if (flushCallbacks.push(flush) === 1) process.on("exit", flushLogs);
 }
 
-/**
- * Makes a logger for standard output or `destination`. It never waits for its output, and never throws
- * because of it.
- */
+/** Creates a logger that writes to standard output or to `destination`. The logger never blocks on its output, and never throws if the output fails. */
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -75,19 +70,19 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     errorKey: "error",
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (level) => ({ level }) },
-    serializers: { error: serializedError },
-    // JSON leaves some control characters as they are, and people read these lines in terminals, too.
+    serializers: { error: serializeError },
+    // JSON leaves some control characters unescaped. They are escaped here, because people also read these lines in terminals.
     hooks: { streamWrite: (line) => `${printable(line.trimEnd())}\n` },
   };
-  const repeats = new RepeatedLines(backgroundClock);
-  if (destination === undefined) flushAtExit(() => repeats.summarize());
+  const deduplicator = new RepeatedLines(backgroundClock);
+  if (destination === undefined) flushAtExit(() => deduplicator.summarize());
   const stream = createLogStream(options, destination, (lines) =>
     logger.warn("the log could not be written, and lines were dropped", { lines }),
   );
   const { mirror } = options;
   const logger: Logger = new PinoLogger(
     pino(settings, mirror === undefined ? stream : teeStreams([stream, mirror])),
-    repeats,
+    deduplicator,
     {
       service: options.service,
       name: options.name,
@@ -96,24 +91,21 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
   return logger;
 }
 
-function serializedError(error: unknown): unknown {
+function serializeError(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
-  // A cause has a field of its own.
+  // An error's cause is serialized as a separate field.
   return pino.stdSerializers.errWithCause(error.cause === undefined ? asError(error) : error);
 }
 
-/**
- * Adapts pino to {@link Logger}. It merges the fields of child loggers itself, because pino would repeat a
- * key in the line, and some log stores refuse such JSON.
- */
+/** Adapts pino to {@link Logger}. This class merges the fields of child loggers itself, because pino would write duplicate JSON keys, which some log stores reject. */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
-  readonly #repeats: RepeatedLines;
+  readonly #deduplicator: RepeatedLines;
   readonly #fields: LogFields;
 
-  constructor(logger: pino.Logger, repeats: RepeatedLines, fields: LogFields) {
+  constructor(logger: pino.Logger, deduplicator: RepeatedLines, fields: LogFields) {
     this.#pino = logger;
-    this.#repeats = repeats;
+    this.#deduplicator = deduplicator;
     this.#fields = fields;
   }
 
@@ -142,21 +134,21 @@ class PinoLogger implements Logger {
   }
 
   child(fields: LogFields): Logger {
-    return new PinoLogger(this.#pino, this.#repeats, { ...this.#fields, ...fields });
+    return new PinoLogger(this.#pino, this.#deduplicator, { ...this.#fields, ...fields });
   }
 
   #write(level: Exclude<LogLevel, "silent">, message: string, fields: LogFields | undefined): void {
     if (!this.isEnabled(level)) return;
     const record = withHexIds({ ...this.#fields, ...fields });
-    const writeRepeats = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
-    // Trace and debug lines are never deduplicated, because whoever enables them wants each one.
+    const writeWithRepeatCount = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
+    // Trace and debug lines are never deduplicated, because someone who enables these levels wants to see every line.
     const isSuppressed =
       level !== "trace" &&
       level !== "debug" &&
-      this.#repeats.shouldSuppress(
+      this.#deduplicator.shouldSuppress(
         deduplicationKey(message, record),
         level === "warn" ? message : undefined,
-        writeRepeats,
+        writeWithRepeatCount,
       );
     if (!isSuppressed) this.#pino[level](record, message);
   }
@@ -173,7 +165,7 @@ function deduplicationKey(message: string, record: LogFields): string {
 /**
  * Creates the stream that pino writes to.
  *
- * @param onRecovered See {@link LogOutput}.
+ * @param onRecovered Called with the number of dropped lines when the output can be written again.
  */
 function createLogStream(
   options: LoggerOptions,
@@ -186,8 +178,8 @@ function createLogStream(
   if (outputs.length === 1 && typeof firstOutput === "number" && (options.pretty ?? isatty(firstOutput)))
     return prettyStream(outputStream(firstOutput, onRecovered), pretty.isColorSupported);
   const streams = outputs.map((dest) => outputStream(dest, onRecovered));
-  const combined = streams.length === 1 ? streams[0]! : teeStreams(streams);
-  return options.pretty === true ? prettyStream(combined) : combined;
+  const combinedStream = streams.length === 1 ? streams[0]! : teeStreams(streams);
+  return options.pretty === true ? prettyStream(combinedStream) : combinedStream;
 }
 
 function teeStreams(streams: readonly LogDestination[]): LogDestination {
@@ -200,10 +192,7 @@ const PRETTY_OPTIONS = {
   errorLikeObjectKeys: ["error"],
 };
 
-/**
- * Formats JSON lines as readable text, in this thread. pino's own transports run in a worker thread, whose
- * file a bundled program lacks.
- */
+/** Formats JSON lines as readable text, on the calling thread. pino's own transports aren't used, because they run in a worker thread whose script file is missing from a bundled program. */
 function prettyStream(destination: LogDestination, colorize = false): pino.DestinationStream {
   const format = pretty.prettyFactory({ ...PRETTY_OPTIONS, colorize });
   return { write: (line) => destination.write(format(JSON.parse(line, printableField))) };
@@ -220,7 +209,7 @@ function printableField(name: string, value: unknown): unknown {
     : printable(value);
 }
 
-/** Returns a file descriptor or a path. */
+/** Converts the name of a log output to a file descriptor (for standard output and standard error) or a path. */
 function resolveOutput(output: string): number | string {
   if (output === "stderr") return 2;
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
@@ -233,12 +222,12 @@ function outputStream(dest: number | string, onRecovered: (dropped: number) => v
 }
 
 function withHexIds(fields: LogFields | undefined): Record<string, unknown> {
-  const printed: Record<string, unknown> = {};
+  const convertedFields: Record<string, unknown> = {};
   for (const name in fields) {
     const value = fields[name];
-    printed[name] = typeof value === "bigint" ? hexId(value) : value;
+    convertedFields[name] = typeof value === "bigint" ? hexId(value) : value;
   }
-  return printed;
+  return convertedFields;
 }
 
 /** Drops every record. */

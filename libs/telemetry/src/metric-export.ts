@@ -1,6 +1,4 @@
-// Exports metrics over OTLP. An export reads them in Prometheus's text format, as a scrape does. So requests
-// cost nothing extra, and scrapes and exports show the same. Besides, a gateway gets its member's metrics
-// only as text.
+// Exports metrics over OTLP. An export reads the metrics in Prometheus's text format, as a scrape does. So the export adds no cost to requests, and scrapes and exports show the same values. Besides, a gateway receives its member's metrics only as text.
 import { backgroundClock, pause } from "@quorate/base";
 import { telemetryFailed } from "./guard-telemetry";
 
@@ -14,36 +12,30 @@ export interface MetricSnapshot {
   readonly readAt: number;
 }
 
-/**
- * How long a stopping service waits for the last read of its metrics. A gateway queries its member, which may
- * be down.
- */
+/** How long a stopping service waits for the final read of its metrics. The read can hang, because a gateway fetches metrics from its member, which may be down. */
 const FINAL_READ_TIMEOUT_MS = 200;
 
-let send: ((snapshot: MetricSnapshot) => void) | undefined;
+let snapshotSender: ((snapshot: MetricSnapshot) => void) | undefined;
 let currentSource: MetricSource | undefined;
 
 export function startMetricExport(
   intervalMs: number,
   sendSnapshot: (snapshot: MetricSnapshot) => void,
 ): void {
-  send = sendSnapshot;
+  snapshotSender = sendSnapshot;
   let sourceBeingRead: MetricSource | undefined;
-  const tick = (): void => {
-    backgroundClock.setTimer(intervalMs, tick);
+  const exportPeriodically = (): void => {
+    backgroundClock.setTimer(intervalMs, exportPeriodically);
     if (currentSource === undefined || sourceBeingRead === currentSource) return;
     sourceBeingRead = currentSource;
     void readAndSend(currentSource).then(() => (sourceBeingRead = undefined));
   };
-  backgroundClock.setTimer(intervalMs, tick);
+  backgroundClock.setTimer(intervalMs, exportPeriodically);
 }
 
-/**
- * Makes `source` the metrics that this process exports, in place of any earlier one. In a member the gateway
- * starts last, and its metrics include the raft-node's. Disposing exports the last values.
- */
+/** Makes `source` the source of the metrics that this process exports, replacing any earlier source. In a combined member process the gateway registers last, and its metrics include the raft-node's metrics. Disposing of the result exports the final values. */
 export function exportMetrics(source: MetricSource): AsyncDisposable {
-  if (send !== undefined) currentSource = source;
+  if (snapshotSender !== undefined) currentSource = source;
   return {
     [Symbol.asyncDispose]: async () => {
       if (currentSource !== source) return;
@@ -56,7 +48,7 @@ export function exportMetrics(source: MetricSource): AsyncDisposable {
 async function readAndSend(source: MetricSource): Promise<void> {
   try {
     const text = await new Promise<string>(source);
-    send?.({ text, readAt: Date.now() });
+    snapshotSender?.({ text, readAt: Date.now() });
   } catch (error) {
     telemetryFailed("metrics", error);
   }

@@ -1,6 +1,4 @@
-// Reads OpenTelemetry's standard environment variables without its SDK, so that a process that exports
-// nothing never loads the SDK. No value stops a process: an invalid one gets a warning and counts as unset,
-// as the specification demands.
+// Reads OpenTelemetry's standard environment variables without the SDK, so that a process that exports nothing never loads the SDK. An invalid value never stops the process: it causes a warning and counts as unset, as the specification demands.
 import { hideCredentials, readProxySettings, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
@@ -15,7 +13,7 @@ export interface ProcessName {
   readonly instance: string;
 }
 
-/** How one signal reaches its collector. The SDK reads the variables for compression itself. */
+/** The settings for sending one signal (traces, metrics or logs) to its OpenTelemetry collector. The SDK reads the variables for compression itself. */
 export interface Collector {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -44,12 +42,12 @@ export interface OtlpSettings {
   readonly traces?: BatchedSignal | undefined;
   readonly logs?: BatchedSignal | undefined;
   readonly metrics?: { readonly collector: Collector; readonly intervalMs: number } | undefined;
-  /** One warning for each variable that doesn't have its standard effect. They contain no secrets. */
+  /** One warning for each environment variable that is invalid or unsupported. The warnings contain no secrets. */
   readonly warnings: readonly string[];
 }
 
-/** The defaults of the specification. Times are in milliseconds. */
-const DEFAULT = {
+/** The defaults of the OpenTelemetry specification. Times are in milliseconds. BSP is the batch span processor, and BLRP the batch log record processor. */
+const OTEL_DEFAULTS = {
   endpoint: "http://localhost:4318",
   timeout: 10_000,
   exportTimeout: 30_000,
@@ -58,7 +56,7 @@ const DEFAULT = {
   queueSize: 2048,
   batchSize: 512,
 } as const;
-/** The largest accepted number. Node fires a timer with a longer delay at once. */
+/** The largest value that a numeric variable may have. Node would fire a timer with a longer delay immediately. */
 const NUMBER_MAX = 2 ** 31 - 1;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
@@ -78,28 +76,28 @@ export function otlpSettings(name: ProcessName, env: Variables): OtlpSettings {
         ...metrics,
         timeoutMs: Math.min(
           metrics.timeoutMs,
-          reader.number("OTEL_METRIC_EXPORT_TIMEOUT", DEFAULT.exportTimeout),
+          reader.number("OTEL_METRIC_EXPORT_TIMEOUT", OTEL_DEFAULTS.exportTimeout),
         ),
       },
-      intervalMs: reader.number("OTEL_METRIC_EXPORT_INTERVAL", DEFAULT.metricInterval),
+      intervalMs: reader.number("OTEL_METRIC_EXPORT_INTERVAL", OTEL_DEFAULTS.metricInterval),
     },
     warnings: [...reader.warnings, ...unsupportedVariables(env)],
   };
 }
 
 class VariableReader {
-  /** A set, because the three signals share variables. */
+  /** The warnings about invalid variables. A set avoids duplicates, because traces, metrics and logs read some of the same variables. */
   readonly warnings = new Set<string>();
 
   constructor(private readonly env: Variables) {}
 
   collector(signal: Signal): Collector | undefined {
-    const url = this.#isOn(signal) ? this.#url(signal) : undefined;
-    const headers = url === undefined ? undefined : this.#headers(signal);
+    const url = this.#isSignalEnabled(signal) ? this.#readEndpointUrl(signal) : undefined;
+    const headers = url === undefined ? undefined : this.#readHeaders(signal);
     if (url === undefined || headers === undefined) return undefined;
     const tlsFilePath = (setting: string): string | undefined => {
-      const variable = this.#variableFor(signal, setting);
-      const path = this.#text(variable);
+      const variable = this.#chooseVariableName(signal, setting);
+      const path = this.#readVariable(variable);
       if (path !== undefined && !/^https:/i.test(url))
         this.warnings.add(
           `${variable} applies only to an https endpoint. Exports to an http endpoint are not encrypted`,
@@ -109,7 +107,7 @@ class VariableReader {
     return {
       url,
       headers,
-      timeoutMs: this.number(this.#variableFor(signal, "TIMEOUT"), DEFAULT.timeout),
+      timeoutMs: this.number(this.#chooseVariableName(signal, "TIMEOUT"), OTEL_DEFAULTS.timeout),
       proxy: proxyFor(
         url,
         readProxySettings(this.env, "OTLP", (warning) => this.warnings.add(warning)),
@@ -124,16 +122,16 @@ class VariableReader {
 
   batching(processor: "BSP" | "BLRP"): Batching {
     return {
-      scheduledDelayMillis: this.number(`OTEL_${processor}_SCHEDULE_DELAY`, DEFAULT.delay[processor], 0),
-      exportTimeoutMillis: this.number(`OTEL_${processor}_EXPORT_TIMEOUT`, DEFAULT.exportTimeout),
-      maxQueueSize: this.number(`OTEL_${processor}_MAX_QUEUE_SIZE`, DEFAULT.queueSize),
-      maxExportBatchSize: this.number(`OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`, DEFAULT.batchSize),
+      scheduledDelayMillis: this.number(`OTEL_${processor}_SCHEDULE_DELAY`, OTEL_DEFAULTS.delay[processor], 0),
+      exportTimeoutMillis: this.number(`OTEL_${processor}_EXPORT_TIMEOUT`, OTEL_DEFAULTS.exportTimeout),
+      maxQueueSize: this.number(`OTEL_${processor}_MAX_QUEUE_SIZE`, OTEL_DEFAULTS.queueSize),
+      maxExportBatchSize: this.number(`OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`, OTEL_DEFAULTS.batchSize),
     };
   }
 
   /** Returns the resource attributes. The environment variables override the program's own values. */
   resource({ service, instance }: ProcessName): Record<string, string> {
-    const attributes = parsePairs(this.#text("OTEL_RESOURCE_ATTRIBUTES"));
+    const attributes = parsePairs(this.#readVariable("OTEL_RESOURCE_ATTRIBUTES"));
     if (attributes === undefined)
       this.warnings.add(
         "OTEL_RESOURCE_ATTRIBUTES must be KEY=VALUE,KEY=VALUE with percent-encoding; it counts as unset",
@@ -142,20 +140,20 @@ class VariableReader {
       "service.instance.id": instance,
       "service.version": QUORATE_VERSION,
       ...attributes,
-      "service.name": this.#text("OTEL_SERVICE_NAME") ?? attributes?.["service.name"] ?? service,
+      "service.name": this.#readVariable("OTEL_SERVICE_NAME") ?? attributes?.["service.name"] ?? service,
     };
   }
 
   number(variable: string, defaultValue: number, min = 1): number {
-    const number = Number(this.#text(variable) ?? defaultValue);
+    const number = Number(this.#readVariable(variable) ?? defaultValue);
     if (Number.isInteger(number) && number >= min && number <= NUMBER_MAX) return number;
     this.warnings.add(`${variable} must be a whole number from ${min} to ${NUMBER_MAX}; it counts as unset`);
     return defaultValue;
   }
 
-  #isOn(signal: Signal): boolean {
+  #isSignalEnabled(signal: Signal): boolean {
     const variable = `OTEL_${signal.toUpperCase()}_EXPORTER`;
-    const exporters = (this.#text(variable) ?? "")
+    const exporters = (this.#readVariable(variable) ?? "")
       .split(",")
       .flatMap((name) => name.trim().toLowerCase() || []);
     const unsupported = exporters.filter((name) => name !== "otlp" && name !== "none");
@@ -165,16 +163,16 @@ class VariableReader {
       );
     if (exporters.length > 0) return exporters.includes("otlp");
     // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
-    if (signal === "traces") return this.#text(this.#variableFor(signal, "ENDPOINT")) !== undefined;
+    if (signal === "traces") return this.#readVariable(this.#chooseVariableName(signal, "ENDPOINT")) !== undefined;
     const endpoint = signalVariable(signal, "ENDPOINT");
-    if (this.#text(endpoint) !== undefined)
+    if (this.#readVariable(endpoint) !== undefined)
       this.warnings.add(`${endpoint} has no effect without ${variable}=otlp`);
     return false;
   }
 
-  #url(signal: Signal): string | undefined {
-    const variable = this.#variableFor(signal, "ENDPOINT");
-    const endpoint = this.#text(variable) ?? DEFAULT.endpoint;
+  #readEndpointUrl(signal: Signal): string | undefined {
+    const variable = this.#chooseVariableName(signal, "ENDPOINT");
+    const endpoint = this.#readVariable(variable) ?? OTEL_DEFAULTS.endpoint;
     if (/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))
       return variable === signalVariable(signal, "ENDPOINT")
         ? endpoint
@@ -185,15 +183,12 @@ class VariableReader {
     return undefined;
   }
 
-  /**
-   * Returns the headers of a signal, or `undefined` if one is malformed. The SDK would leave out a malformed
-   * header. But without its login or tenant, the data could reach the wrong readers.
-   */
-  #headers(signal: Signal): Record<string, string> | undefined {
+  /** Returns the HTTP headers for a signal's exports, or `undefined` if a header is malformed, which disables the export. The SDK would only omit the malformed header. But without a login or tenant header, the data could reach the wrong readers. */
+  #readHeaders(signal: Signal): Record<string, string> | undefined {
     const headers: Record<string, string> = {};
     for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", signalVariable(signal, "HEADERS")]) {
-      const pairs = parsePairs(this.#text(variable));
-      if (pairs === undefined || !Object.entries(pairs).every(isHeader)) {
+      const pairs = parsePairs(this.#readVariable(variable));
+      if (pairs === undefined || !Object.entries(pairs).every(isValidHeader)) {
         this.warnings.add(
           `${variable} must be NAME=VALUE,NAME=VALUE with percent-encoding. Nothing is sent without these headers`,
         );
@@ -204,13 +199,13 @@ class VariableReader {
     return headers;
   }
 
-  /** The signal's own variable wins over the one for all signals. */
-  #variableFor(signal: Signal, setting: string): string {
-    const specific = signalVariable(signal, setting);
-    return this.#text(specific) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : specific;
+  /** Returns the name of the environment variable for a setting: the signal-specific variable if it is set, and otherwise the variable for all signals. */
+  #chooseVariableName(signal: Signal, setting: string): string {
+    const signalSpecificVariable = signalVariable(signal, setting);
+    return this.#readVariable(signalSpecificVariable) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : signalSpecificVariable;
   }
 
-  #text(variable: string): string | undefined {
+  #readVariable(variable: string): string | undefined {
     return this.env[variable]?.trim() || undefined;
   }
 }
@@ -219,7 +214,7 @@ function signalVariable(signal: Signal, setting: string): string {
   return `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${setting}`;
 }
 
-function isHeader([name, value]: readonly [string, string]): boolean {
+function isValidHeader([name, value]: readonly [string, string]): boolean {
   return HEADER_NAME.test(name) && HEADER_VALUE.test(value);
 }
 

@@ -4,16 +4,13 @@ import type { Clock } from "@quorate/base";
 export const SUMMARY_INTERVAL_MS = 60_000;
 /** How many equal lines are written before further ones are suppressed. */
 const EQUAL_LINES_MAX = 3;
-/**
- * How many warnings with the same message are written, even with different fields. A client can cause some
- * warnings with ever new fields.
- */
-const WARNINGS_MAX = 100;
+/** How many warnings with the same message are written before further ones are suppressed, even if their fields differ. A client can trigger some warnings with different fields each time. */
+const SAME_MESSAGE_WARNINGS_MAX = 100;
 /** How many distinct lines are tracked. Further ones are not deduplicated. */
-const LINES_MAX = 1000;
+const TRACKED_LINES_MAX = 1000;
 
-interface Repeats {
-  /** The number of lines that may still be written. */
+interface RepeatState {
+  /** How many more repeats of the line may be written before it is suppressed. */
   allowance: number;
   /** The number of lines that were suppressed. */
   count: number;
@@ -21,16 +18,10 @@ interface Repeats {
   write: ((repeats: number) => void) | undefined;
 }
 
-/**
- * Deduplicates log lines, so that a repeating line doesn't bury the others. After the first few, its repeats
- * are counted, and written as one line.
- */
+/** Deduplicates log lines, so that a repeating line doesn't bury the others. The first few repeats of a line are written. Further repeats are only counted, and are written as one summary line. */
 export class RepeatedLines {
-  /**
-   * The repeats, keyed by the whole line, or by the message of a warning. The most recently suppressed entry
-   * is last.
-   */
-  readonly #repeats = new Map<string, Repeats>();
+  /** The repeat state of each tracked line, keyed by the whole line or by a warning's message. The most recently suppressed line is last in the map. */
+  readonly #repeatStates = new Map<string, RepeatState>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}
 
@@ -43,37 +34,37 @@ export class RepeatedLines {
    * @returns True if the line must not be written now.
    */
   shouldSuppress(line: string, warning: string | undefined, write: (repeats: number) => void): boolean {
-    if (this.#repeats.size === 0) this.#summarizeLater();
-    if (this.#count(line, EQUAL_LINES_MAX, write)) return true;
-    return warning !== undefined && this.#count(warning, WARNINGS_MAX, write);
+    if (this.#repeatStates.size === 0) this.#summarizeLater();
+    if (this.#countAndCheckSuppressed(line, EQUAL_LINES_MAX, write)) return true;
+    return warning !== undefined && this.#countAndCheckSuppressed(warning, SAME_MESSAGE_WARNINGS_MAX, write);
   }
 
-  /** Writes a summary for each suppressed line. A line that keeps repeating gets no new allowance. */
+  /** Writes a summary with the repeat count for each suppressed line. A line that has repeated since the last summary stays suppressed, and the other lines are forgotten. */
   summarize(): void {
-    for (const [key, repeats] of [...this.#repeats]) {
-      const { count, write } = repeats;
-      repeats.count = 0;
-      if (count === 0) this.#repeats.delete(key);
+    for (const [key, repeatState] of [...this.#repeatStates]) {
+      const { count, write } = repeatState;
+      repeatState.count = 0;
+      if (count === 0) this.#repeatStates.delete(key);
       else write?.(count);
     }
   }
 
-  #count(key: string, allowance: number, write: Repeats["write"]): boolean {
-    const repeats = this.#repeats.get(key) ?? { allowance, count: 0, write: undefined };
-    if (repeats.allowance === 0) {
-      this.#repeats.delete(key);
-      this.#repeats.set(key, { allowance: 0, count: repeats.count + 1, write });
+  #countAndCheckSuppressed(key: string, allowance: number, write: RepeatState["write"]): boolean {
+    const repeatState = this.#repeatStates.get(key) ?? { allowance, count: 0, write: undefined };
+    if (repeatState.allowance === 0) {
+      this.#repeatStates.delete(key);
+      this.#repeatStates.set(key, { allowance: 0, count: repeatState.count + 1, write });
       return true;
     }
-    repeats.allowance -= 1;
-    if (this.#repeats.size < LINES_MAX || allowance === WARNINGS_MAX) this.#repeats.set(key, repeats);
+    repeatState.allowance -= 1;
+    if (this.#repeatStates.size < TRACKED_LINES_MAX || allowance === SAME_MESSAGE_WARNINGS_MAX) this.#repeatStates.set(key, repeatState);
     return false;
   }
 
   #summarizeLater(): void {
     this.clock.setTimer(SUMMARY_INTERVAL_MS, () => {
       this.summarize();
-      if (this.#repeats.size > 0) this.#summarizeLater();
+      if (this.#repeatStates.size > 0) this.#summarizeLater();
     });
   }
 }

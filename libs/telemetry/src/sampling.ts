@@ -35,9 +35,9 @@ export function createSampler(
 ): Sampler {
   const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
   const rootName = name.replace(/^parentbased_/, "");
-  const root =
+  const rootSampler =
     rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);
-  if (root !== undefined) return rootName === name ? root : parentBasedSampler(root);
+  if (rootSampler !== undefined) return rootName === name ? rootSampler : parentBasedSampler(rootSampler);
   throw new TracingConfigurationError(
     "OTEL_TRACES_SAMPLER",
     name,
@@ -45,20 +45,17 @@ export function createSampler(
   );
 }
 
-function parentBasedSampler(root: Sampler): Sampler {
-  return (parent) => (parent === undefined ? root(undefined) : isSampled(parent));
+function parentBasedSampler(rootSampler: Sampler): Sampler {
+  return (parent) => (parent === undefined ? rootSampler(undefined) : isSampled(parent));
 }
 
-/**
- * Returns a sampler for a ratio of the traces. For an existing trace it decides by the trace id, so that all
- * processes decide alike.
- */
+/** Returns a sampler that samples the given fraction of the traces. For an existing trace the sampler decides by the trace id, so that all processes make the same decision. */
 function ratioSampler(ratio: number, random: () => number): Sampler {
   return (parent) => {
     const ids = parent === undefined ? undefined : traceIdsOf(parent);
-    const position =
+    const uniformValue =
       ids === undefined ? random() : Number.parseInt(ids.traceId.slice(-8), 16) / 0x1_0000_0000;
-    return position < ratio;
+    return uniformValue < ratio;
   };
 }
 

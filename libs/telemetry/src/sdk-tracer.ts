@@ -14,10 +14,7 @@ import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";
 
-/**
- * Makes spans with an OpenTelemetry tracer. This class decides which requests are sampled, so that tracer
- * records every span.
- */
+/** Creates spans with an OpenTelemetry tracer. This class makes the sampling decision itself, so the wrapped tracer must record every span. */
 export class SdkTracer implements Tracer {
   readonly enabled = true;
   readonly #tracer: ApiTracer;
@@ -30,13 +27,13 @@ export class SdkTracer implements Tracer {
 
   startRequest(
     name: string,
-    incoming: TraceContext | undefined,
+    incomingContext: TraceContext | undefined,
     attributes?: () => SpanAttributes,
     options?: SpanOptions,
   ): Span | undefined {
     try {
-      if (!this.#sampler(incoming)) return undefined;
-      return this.#start(name, incoming, attributes, options);
+      if (!this.#sampler(incomingContext)) return undefined;
+      return this.#start(name, incomingContext, attributes, options);
     } catch (error) {
       return telemetryFailed("tracing", error);
     }
@@ -61,7 +58,7 @@ export class SdkTracer implements Tracer {
     const span = this.#tracer.startSpan(
       name,
       {
-        kind: SpanKind[KINDS[options?.kind ?? "internal"]],
+        kind: SpanKind[SPAN_KIND_NAMES[options?.kind ?? "internal"]],
         attributes: attributes?.() ?? {},
         links: (options?.links ?? [])
           .flatMap((link) => spanContextOf(link) ?? [])
@@ -103,17 +100,14 @@ class SdkSpan implements Span {
   }
 
   end(): void {
-    if (this.#ended) return; // the SDK would log a warning
+    if (this.#ended) return; // ending a span twice would make the SDK log a warning
     this.#ended = true;
     guardTelemetry("tracing", () => this.#span.end());
   }
 }
 
-/**
- * Maps span kinds to the names in `SpanKind`. It holds names and not values, because the first use of a value
- * would load OpenTelemetry.
- */
-const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
+/** Maps span kinds to the member names of the enum `SpanKind`. The map holds names rather than enum values, because the first use of an enum value would load OpenTelemetry. */
+const SPAN_KIND_NAMES: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
   internal: "INTERNAL",
   server: "SERVER",
   client: "CLIENT",
@@ -122,8 +116,8 @@ const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof Span
 };
 
 function parentContext(parent: TraceContext | undefined): Context {
-  const remote = parent === undefined ? undefined : spanContextOf(parent);
-  return remote === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, remote);
+  const remoteSpanContext = parent === undefined ? undefined : spanContextOf(parent);
+  return remoteSpanContext === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, remoteSpanContext);
 }
 
 function spanContextOf(context: TraceContext): SpanContext | undefined {

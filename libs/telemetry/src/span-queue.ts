@@ -3,12 +3,10 @@ import { asError } from "@quorate/base";
 import { telemetryFailed } from "./guard-telemetry";
 import type { Batching } from "./otlp-settings";
 
-/** `ExportResultCode.FAILED`, whose package is no direct dependency. */
+/** The value of OpenTelemetry's `ExportResultCode.FAILED`. It is copied here because the enum's package is not a direct dependency. */
 const EXPORT_FAILED = 1;
 
-/**
- * Sends spans in batches, and reports those that are lost. The SDK's own queue drops them without a count.
- */
+/** Creates a span processor that exports spans in batches, and reports lost spans to `onDropped`. The SDK's own queue drops spans without counting them. */
 export function createSpanQueue(
   exporter: SpanExporter,
   batching: Batching,
@@ -32,15 +30,15 @@ export function createSpanQueue(
     },
     shutdown: () => exporter.shutdown(),
   };
-  const batches = new BatchSpanProcessor({ exporter: countingExporter, ...batching });
+  const batchProcessor = new BatchSpanProcessor({ exporter: countingExporter, ...batching });
   return {
     onStart: () => undefined,
     onEnd: (span) => {
       if (queuedCount >= batching.maxQueueSize) return onDropped(1);
       queuedCount += 1;
-      batches.onEnd(span);
+      batchProcessor.onEnd(span);
     },
-    forceFlush: () => batches.forceFlush(),
-    shutdown: () => batches.shutdown(),
+    forceFlush: () => batchProcessor.forceFlush(),
+    shutdown: () => batchProcessor.shutdown(),
   };
 }

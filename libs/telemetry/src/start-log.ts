@@ -9,9 +9,7 @@ import { loadTracing } from "./start-tracing";
 import { QUORATE_BUILD } from "./version";
 
 /**
- * Creates the logger of a whole process: see {@link createLogger}. It logs which build runs, and later the
- * exceptions of telemetry code. It also starts the OTLP export of logs and metrics, if the environment
- * variables enable it.
+ * Creates the logger of a whole process: see {@link createLogger}. Logs which build is running, and registers the logger for exceptions in telemetry code. Also starts the OTLP export of logs and metrics, if the environment variables enable it.
  *
  * @param dataDir The data directory of a process that has one, for its {@link instanceId}.
  */
@@ -20,10 +18,10 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   const service = options.service.startsWith("quorate") ? options.service : `quorate-${options.service}`;
   const settings = otlpSettings({ service, instance: instanceId(options.name, dataDir) }, process.env);
   const { traces, metrics, logs } = settings;
-  const thread = (logs ?? metrics) && new ExportThread(settings, EXPORT_FAILURES);
-  const logger = createLogger({ ...options, mirror: logs && thread });
+  const exportThread = (logs ?? metrics) && new ExportThread(settings, EXPORT_FAILURES);
+  const logger = createLogger({ ...options, mirror: logs && exportThread });
   logger.info(`Quorate ${QUORATE_BUILD} starts`);
-  // This is a warning and no error, because warnings are rate-limited even if each has different fields.
+  // Telemetry bugs are logged as warnings rather than errors, because warnings are rate-limited even if their fields differ.
   onTelemetryFailure((part, error) =>
     logger.warn(`${part} has met a bug, and the process goes on`, { error }),
   );
@@ -32,9 +30,9 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   // Loads the SDK now, because a member may wait long before it starts tracing, and an upgrade may replace
   // the installed files meanwhile.
   if (traces !== undefined) loadTracing();
-  if (thread === undefined) return logger;
-  flushAtExit(() => thread.flush());
+  if (exportThread === undefined) return logger;
+  flushAtExit(() => exportThread.flush());
   if (metrics !== undefined)
-    startMetricExport(metrics.intervalMs, (snapshot) => thread.sendMetrics(snapshot));
+    startMetricExport(metrics.intervalMs, (snapshot) => exportThread.sendMetrics(snapshot));
   return logger;
 }

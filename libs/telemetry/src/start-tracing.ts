@@ -19,8 +19,7 @@ export interface Tracing {
 const SHUTDOWN_TIMEOUT_MS = 1000;
 
 /**
- * Starts to export spans by OTLP if the variables ask for that. Otherwise the tracer is {@link NO_TRACER}.
- * Call `startLog` first: its log gets the warnings.
+ * Starts to export spans by OTLP if the `OTEL_*` environment variables enable it. Otherwise the tracer is {@link NO_TRACER}. Call `startLog` first, so that warnings about the variables are logged.
  *
  * @param random Returns a number from 0 to below 1; replaced in tests.
  */
@@ -32,11 +31,11 @@ export function startTracing(name: ProcessName, env: Variables, random: () => nu
     failures: EXPORT_FAILURES,
     onFailure: telemetryFailureListener(),
   });
-  let stopped: Promise<void> | undefined;
-  return { tracer, shutdown: () => (stopped ??= withShutdownTimeout(shutdown(), traces.collector.url)) };
+  let shutdownPromise: Promise<void> | undefined;
+  return { tracer, shutdown: () => (shutdownPromise ??= withShutdownTimeout(shutdown(), traces.collector.url)) };
 }
 
-/** Loads the SDK, at the first call. */
+/** Returns the module with the OpenTelemetry tracing SDK, and loads it at the first call. */
 export function loadTracing(): typeof TracingPart {
   // eslint-disable-next-line @typescript-eslint/no-require-imports -- only a process that traces loads it
   return require("./tracing.part.js") as typeof TracingPart;

@@ -20,27 +20,24 @@ export interface TraceIds {
 /** Name of the header in NATS messages, gRPC metadata and HTTP. */
 export const TRACE_HEADER = "traceparent";
 
-// Later versions may add fields at the end, which readers of version 00 ignore.
+// Matches a W3C `traceparent` value. Versions after 00 may add fields at the end, which are ignored here.
 const TRACEPARENT =
   /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
 const LAST_FLAGS_DIGIT_INDEX = 54;
 const SAMPLED_FLAG = 1;
 
-/** Returns `undefined` for an invalid `traceparent`. The standard demands a new trace then. */
+/** Validates a `traceparent` header. Returns `undefined` if the header is invalid, in which case the W3C standard demands a new trace. */
 export function parseTraceContext(text: string | undefined): TraceContext | undefined {
   return text !== undefined && TRACEPARENT.test(text) ? (text as TraceContext) : undefined;
 }
 
-/**
- * Returns the context of a sampled trace in version 00, which has a fixed length. `undefined` for any other
- * text.
- */
+/** Normalizes the `traceparent` of a sampled trace to version 00, which has a fixed length. Returns `undefined` if the text is invalid or the trace is not sampled. */
 export function sampledContext(text: string | undefined): TraceContext | undefined {
   const ids = text !== undefined && isSampled(text) ? traceIdsOf(text) : undefined;
   return ids && formatTraceContext(ids);
 }
 
-/** Reads only the flag of a context, so that an unsampled request allocates nothing. */
+/** Whether a trace context has the sampled flag. Reads only that flag, so that an unsampled request allocates nothing. */
 export function isSampled(context: string): boolean {
   return (Number.parseInt(context.charAt(LAST_FLAGS_DIGIT_INDEX), 16) & SAMPLED_FLAG) !== 0;
 }
@@ -54,7 +51,7 @@ export function traceIdsOf(text: string): TraceIds | undefined {
   return { traceId: text.slice(3, 35), spanId: text.slice(36, 52), sampled: isSampled(text) };
 }
 
-/** Returns the headers for a message; `undefined` without a context, because headers cost the broker time. */
+/** Returns the NATS headers that carry a trace context. Returns `undefined` if there is no context, because headers cost the broker time. */
 export function traceHeaders(context: TraceContext | undefined): Headers | undefined {
   return context === undefined ? undefined : { [TRACE_HEADER]: context };
 }

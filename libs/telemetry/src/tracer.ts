@@ -11,7 +11,7 @@ export interface SpanOptions {
 
 /** One timed step of a sampled request. */
 export interface Span {
-  /** Pass this on to make the next step a child of this one. */
+  /** The span's trace context. Pass it on as the parent of the next step's span. */
   readonly context: TraceContext;
   setAttribute(name: string, value: string | number | boolean): void;
   /**
@@ -20,28 +20,24 @@ export interface Span {
    * @param error An exception, or a short code that becomes `error.type`.
    */
   fail(error: unknown): void;
-  /** Idempotent. */
+  /** Ends the span. Idempotent. */
   end(): void;
 }
 
-/**
- * Makes spans for sampled requests. For all others it only returns `undefined`, which costs almost nothing:
- * the sampling decision is made once, before the OpenTelemetry SDK is called. Contexts are passed as
- * arguments.
- */
+/** Creates spans for sampled requests. For an unsampled request the methods return `undefined`, which costs almost nothing: the sampling decision is made once, before the OpenTelemetry SDK is called. Trace contexts are passed explicitly, as arguments. */
 export interface Tracer {
   /** False if this tracer never makes a span. */
   readonly enabled: boolean;
   /**
    * Decides whether a request is sampled, and starts its first span.
    *
-   * @param incoming The context that the client sent.
+   * @param incomingContext The context that the client sent.
    * @param attributes Called only for a sampled request.
    * @returns `undefined` if the request is not sampled. Without a context, later steps make no spans either.
    */
   startRequest(
     name: string,
-    incoming: TraceContext | undefined,
+    incomingContext: TraceContext | undefined,
     attributes?: () => SpanAttributes,
     options?: SpanOptions,
   ): Span | undefined;

@@ -1,6 +1,4 @@
-// Sets up the tracing SDK. The build makes a separate bundle of this file, because V8 keeps the whole text of
-// a loaded bundle in memory, used or not. That bundle has its own copy of each module, so the state of the
-// process is passed in as arguments.
+// Sets up the tracing SDK. This file is built as a separate bundle, because V8 keeps the whole source text of a loaded bundle in memory, whether the code is used or not. The separate bundle has its own copy of each module, so process-wide state is passed in as arguments.
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
@@ -38,7 +36,7 @@ export function startSpanExport(
   });
   const provider = new TracerProvider({
     resource: defaultResource().merge(resourceFromAttributes(resource)),
-    // SdkTracer decides before it makes a span.
+    // SdkTracer makes the sampling decision before it creates a span, so the SDK must record every span.
     sampler: new AlwaysOnSampler(),
     spanProcessors: [queue],
   });

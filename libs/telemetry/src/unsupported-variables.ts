@@ -1,17 +1,14 @@
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/**
- * An unsupported variable: a pattern for its name after `OTEL_`, what Quorate does instead, and the values
- * that are accepted because they ask for just that.
- */
-type Unsupported = readonly [names: RegExp, instead: string, supported?: RegExp];
+/** Describes an unsupported environment variable: a pattern for its name after `OTEL_`, what Quorate does instead, and a pattern for the values that are accepted because they match what Quorate does anyway. */
+type UnsupportedVariable = readonly [names: RegExp, instead: string, supported?: RegExp];
 
 /**
  * The variables of OpenTelemetry's specification that have no effect here, or only with some values. Other
  * names get no warning, because Kubernetes sets variables such as `OTEL_COLLECTOR_PORT` for a Service named
  * otel-collector.
  */
-const UNSUPPORTED: readonly Unsupported[] = [
+const UNSUPPORTED_VARIABLES: readonly UnsupportedVariable[] = [
   [
     /^EXPORTER_OTLP_(\w+_)?PROTOCOL$/,
     "exports use http/protobuf, so the endpoint must be the collector's port for HTTP, usually 4318",
@@ -41,17 +38,14 @@ const UNSUPPORTED: readonly Unsupported[] = [
   [/^PROFILES_EXPORTER$/, "no profiles are exported", /^none$/i],
 ];
 
-/**
- * Returns a warning for each unsupported variable that is set. It shows the value only if the variable is an
- * enumeration, and so holds no secret.
- */
+/** Returns a warning for each unsupported environment variable that is set. A warning shows the value only if the variable is an enumeration, and so holds no secret. */
 export function unsupportedVariables(env: Variables): string[] {
   return Object.keys(env).flatMap((name) => {
     const value = name.startsWith("OTEL_") ? env[name]?.trim() : undefined;
     if (!value) return [];
-    const [, instead, supported] =
-      UNSUPPORTED.find(([names]) => names.test(name.slice("OTEL_".length))) ?? [];
-    if (instead === undefined || supported?.test(value) === true) return [];
-    return `${supported === undefined ? name : `${name}=${value}`} is not supported: ${instead}`;
+    const [, actualBehavior, supportedValues] =
+      UNSUPPORTED_VARIABLES.find(([namePattern]) => namePattern.test(name.slice("OTEL_".length))) ?? [];
+    if (actualBehavior === undefined || supportedValues?.test(value) === true) return [];
+    return `${supportedValues === undefined ? name : `${name}=${value}`} is not supported: ${actualBehavior}`;
   });
 }

@@ -17,7 +17,7 @@ export interface NatsServerOptions {
 export interface NatsServer {
   readonly url: string;
   readonly port: number;
-  /** The id of the current process, or of the last one. */
+  /** The pid of the running broker process, or of the last one if the broker is stopped. */
   readonly pid: number;
   /** Stops the broker and removes its files. Idempotent. Must always be called at the end. */
   stop(): Promise<void>;
@@ -34,10 +34,9 @@ export interface NatsServer {
 }
 
 /**
- * Starts `nats-server` on the loopback interface, and waits until it accepts clients. It is a broker as
- * others run it, without the configuration that Quorate writes.
+ * Starts `nats-server` on the loopback interface, and waits until it accepts clients. This is a plain broker, without the configuration that Quorate generates for its own brokers.
  *
- * @throws {Error} It could not be started, or ended at once. The message contains its output.
+ * @throws {Error} The broker could not be started, or exited at once. The message contains the broker's output.
  */
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServer> {
   const { port = await freePort(), maxPayload = "1MB", config = "" } = options;
@@ -56,7 +55,7 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
         if (line.endsWith("Server is ready")) ready.resolve();
       },
     }),
-    exited: ({ reason: how }) => void ready.reject(new Error(`Cannot start nats-server: ${how}\n${log}`)),
+    exited: ({ reason }) => void ready.reject(new Error(`Cannot start nats-server: ${reason}\n${log}`)),
   });
   const server: NatsServer = {
     url: `nats://127.0.0.1:${port}`,

@@ -1,10 +1,9 @@
-// Decodes the requests of OTLP without the SDK that wrote them. The numbers are those of the fields in
-// opentelemetry-proto.
+// Decodes OTLP export requests independently of the SDK that encoded them. The numeric arguments are the protobuf field numbers of opentelemetry-proto.
 import { ProtobufFields } from "./protobuf-fields";
 
 type Attributes = Readonly<Record<string, unknown>>;
 
-interface Exported {
+interface ExportedItem {
   /** The attributes of the process, such as `service.name`. */
   readonly resource: Attributes;
   readonly attributes: Attributes;
@@ -16,33 +15,33 @@ interface SpanIds {
   readonly spanId: string;
 }
 
-const KINDS = ["unspecified", "internal", "server", "client", "producer", "consumer"] as const;
-const STATUSES = ["unset", "ok", "error"] as const;
-const CUMULATIVE = 2;
+const SPAN_KINDS = ["unspecified", "internal", "server", "client", "producer", "consumer"] as const;
+const SPAN_STATUSES = ["unset", "ok", "error"] as const;
+const TEMPORALITY_CUMULATIVE = 2;
 
-export interface ExportedSpan extends Exported, SpanIds {
+export interface ExportedSpan extends ExportedItem, SpanIds {
   readonly parentId: string;
   readonly traceState: string;
   readonly name: string;
-  readonly kind: (typeof KINDS)[number];
-  readonly status: (typeof STATUSES)[number];
+  readonly kind: (typeof SPAN_KINDS)[number];
+  readonly status: (typeof SPAN_STATUSES)[number];
   readonly statusMessage: string;
   readonly links: readonly SpanIds[];
   readonly events: readonly { readonly name: string; readonly attributes: Attributes }[];
 }
 
 /** One data point of a metric. */
-export interface ExportedMetric extends Exported {
+export interface ExportedMetric extends ExportedItem {
   readonly name: string;
   readonly unit: string;
-  /** A counter is a monotonic sum. Counters and histograms are cumulative. */
+  /** "counter" is a cumulative, monotonic OTLP sum, and "histogram" a cumulative histogram. Any other sum or histogram is "other". */
   readonly type: "gauge" | "counter" | "histogram" | "other";
   /** The data point's value. For a histogram, its count. */
   readonly value: number;
   readonly histogram?: { readonly sum: number; readonly bounds: number[]; readonly counts: number[] };
 }
 
-export interface ExportedLog extends Exported, SpanIds {
+export interface ExportedLog extends ExportedItem, SpanIds {
   readonly severity: number;
   readonly severityText: string;
   readonly body: unknown;
@@ -55,23 +54,23 @@ export function decodeSpans(request: Buffer): ExportedSpan[] {
     traceState: span.text(3),
     parentId: span.text(4, "hex"),
     name: span.text(5),
-    kind: KINDS[span.integer(6)]!,
+    kind: SPAN_KINDS[span.integer(6)]!,
     attributes: decodeAttributes(span, 9),
     events: span
       .messages(11)
       .map((event) => ({ name: event.text(2), attributes: decodeAttributes(event, 3) })),
     links: span.messages(13).map((link) => decodeSpanIds(link, 1)),
     statusMessage: span.message(15).text(2),
-    status: STATUSES[span.message(15).integer(3)]!,
+    status: SPAN_STATUSES[span.message(15).integer(3)]!,
   }));
 }
 
 export function decodeMetrics(request: Buffer): ExportedMetric[] {
   return decodeItems(request, (metric, resource) => {
-    const shared = { resource, name: metric.text(1), unit: metric.text(3) };
-    const numberPoints = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
+    const commonFields = { resource, name: metric.text(1), unit: metric.text(3) };
+    const decodeNumberPoints = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
       data.messages(1).map((point) => ({
-        ...shared,
+        ...commonFields,
         type,
         attributes: decodeAttributes(point, 7),
         value: point.doubles(4)[0] ?? point.fixed64s(6)[0] ?? NaN,
@@ -80,11 +79,11 @@ export function decodeMetrics(request: Buffer): ExportedMetric[] {
     const sum = metric.message(7);
     const histogram = metric.message(9);
     return [
-      ...numberPoints(gauge, "gauge"),
-      ...numberPoints(sum, sum.integer(2) === CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
+      ...decodeNumberPoints(gauge, "gauge"),
+      ...decodeNumberPoints(sum, sum.integer(2) === TEMPORALITY_CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
       ...histogram.messages(1).map((point): ExportedMetric => ({
-        ...shared,
-        type: histogram.integer(2) === CUMULATIVE ? "histogram" : "other",
+        ...commonFields,
+        type: histogram.integer(2) === TEMPORALITY_CUMULATIVE ? "histogram" : "other",
         attributes: decodeAttributes(point, 9),
         value: point.fixed64s(4)[0] ?? 0,
         histogram: { sum: point.doubles(5)[0] ?? 0, counts: point.fixed64s(6), bounds: point.doubles(7) },

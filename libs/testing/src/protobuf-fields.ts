@@ -1,4 +1,4 @@
-const WIRE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
+const WIRE_TYPE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
 /**
  * The fields of an encoded protobuf message, by their numbers. A missing field reads as protobuf's default.
@@ -10,7 +10,7 @@ export class ProtobufFields {
   /** @throws {RangeError} The bytes are no protobuf message. */
   constructor(message: Buffer) {
     let offset = 0;
-    const varint = (): bigint => {
+    const readVarint = (): bigint => {
       let value = 0n;
       for (let shift = 0n; ; shift += 7n) {
         const byte = message.readUInt8(offset++);
@@ -25,13 +25,13 @@ export class ProtobufFields {
       offset += length;
     };
     while (offset < message.length) {
-      const tag = Number(varint());
+      const tag = Number(readVarint());
       const field = tag >>> 3;
       const type = tag & 7;
-      if (type === WIRE.varint) this.#varints.set(field, varint());
-      else if (type === WIRE.fixed64) readBytes(field, 8);
-      else if (type === WIRE.fixed32) readBytes(field, 4);
-      else if (type === WIRE.bytes) readBytes(field, Number(varint()));
+      if (type === WIRE_TYPE.varint) this.#varints.set(field, readVarint());
+      else if (type === WIRE_TYPE.fixed64) readBytes(field, 8);
+      else if (type === WIRE_TYPE.fixed32) readBytes(field, 4);
+      else if (type === WIRE_TYPE.bytes) readBytes(field, Number(readVarint()));
       else throw new RangeError(`The field ${field} has the wire type ${type}`);
     }
   }
@@ -45,11 +45,11 @@ export class ProtobufFields {
   }
 
   text(field: number, encoding: BufferEncoding = "utf8"): string {
-    return this.#joined(field).toString(encoding);
+    return this.#concatenatedBytes(field).toString(encoding);
   }
 
   message(field: number): ProtobufFields {
-    return new ProtobufFields(this.#joined(field));
+    return new ProtobufFields(this.#concatenatedBytes(field));
   }
 
   messages(field: number): ProtobufFields[] {
@@ -57,14 +57,14 @@ export class ProtobufFields {
   }
 
   doubles(field: number): number[] {
-    return [...new Float64Array(Uint8Array.from(this.#joined(field)).buffer)];
+    return [...new Float64Array(Uint8Array.from(this.#concatenatedBytes(field)).buffer)];
   }
 
   fixed64s(field: number): number[] {
-    return Array.from(new BigInt64Array(Uint8Array.from(this.#joined(field)).buffer), Number);
+    return Array.from(new BigInt64Array(Uint8Array.from(this.#concatenatedBytes(field)).buffer), Number);
   }
 
-  #joined(field: number): Buffer {
+  #concatenatedBytes(field: number): Buffer {
     return Buffer.concat(this.#bytes.get(field) ?? []);
   }
 }

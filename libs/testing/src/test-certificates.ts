@@ -5,11 +5,7 @@ const DIRECTORY = join(__dirname, "../certificates");
 export type TestCertificateName =
   "authority" | "server" | "replacement" | "client" | "intruder" | "revoked" | "revocations";
 
-/**
- * Paths of certificates from `certificates/make.sh`: of a CA, of two servers on this machine (`replacement`
- * is the second), and of clients (`intruder` is signed by another CA, `revoked` is in the list
- * `revocations`).
- */
+/** Returns the path of a test certificate that `certificates/make.sh` has generated. `authority` is the CA. `server` and `replacement` are two server certificates for this machine. The others are for clients: `intruder` is signed by another CA, and `revoked` is listed in the revocation list `revocations`. */
 export function testCertificate(name: TestCertificateName): string {
   return join(DIRECTORY, `${name}.pem`);
 }

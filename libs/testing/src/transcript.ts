@@ -32,35 +32,33 @@ const SEPARATOR = "----";
 /**
  * Runs a transcript and returns it with the real output of its commands.
  *
- * A transcript consists of blocks with blank lines between them: command lines, `----`, and their output.
- * Lines before the `----` that start with `#` are comments and are kept. If all outputs are as expected, the
- * result equals `text`.
+ * A transcript consists of blocks that are separated by blank lines. A block has command lines, then `----`, then the commands' output. Lines before the `----` that start with `#` are comments and are kept. If all outputs are as expected, the result equals `text`.
  *
  * @throws {TranscriptError} The text is malformed or a command failed.
  */
 export function replayTranscript(text: string, run: TranscriptRunner): string {
   const lines = text.split("\n");
-  const replayed: string[] = [];
+  const replayedLines: string[] = [];
   let index = 0;
   while (index < lines.length) {
     const line = lines[index]!;
     index += 1;
-    replayed.push(line);
+    replayedLines.push(line);
     if (line === "" || line.startsWith("#")) continue;
     const output = [...runCommand(line, index, run)];
     while (index < lines.length && lines[index] !== SEPARATOR) {
-      const next = lines[index]!;
+      const nextLine = lines[index]!;
       index += 1;
-      if (next === "") throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
-      replayed.push(next);
-      if (!next.startsWith("#")) output.push(...runCommand(next, index, run));
+      if (nextLine === "") throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
+      replayedLines.push(nextLine);
+      if (!nextLine.startsWith("#")) output.push(...runCommand(nextLine, index, run));
     }
     if (index === lines.length) throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
-    replayed.push(SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
-    // Skips the expected output, which the real one replaces.
+    replayedLines.push(SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
+    // Skips the expected output, which the actual output has replaced.
     while (index < lines.length && lines[index] !== "") index += 1;
   }
-  return replayed.join("\n");
+  return replayedLines.join("\n");
 }
 
 /**
@@ -92,19 +90,19 @@ export function parseCommand(text: string, line: number): TranscriptCommand {
   const positional: string[] = [];
   const options = new Map<string, string>();
   for (const arg of args) {
-    const equals = arg.indexOf("=");
-    if (equals <= 0) {
+    const equalsSignIndex = arg.indexOf("=");
+    if (equalsSignIndex <= 0) {
       positional.push(arg);
       continue;
     }
-    const key = arg.slice(0, equals);
+    const key = arg.slice(0, equalsSignIndex);
     if (options.has(key)) throw new TranscriptError(`${key} is given twice`, line);
-    options.set(key, arg.slice(equals + 1));
+    options.set(key, arg.slice(equalsSignIndex + 1));
   }
   return { name, positional, options, line };
 }
 
-/** Blank lines of the output are removed, because they would end the block when the file is read again. */
+/** Runs one command, and returns its output lines. Blank lines of the output are removed, because they would end the block when the file is read again. */
 function runCommand(text: string, line: number, run: TranscriptRunner): string[] {
   const command = parseCommand(text, line);
   try {

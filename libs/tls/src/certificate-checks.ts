@@ -7,10 +7,7 @@ import type { Revocations } from "./revocations";
 export interface AllowedNames {
   /** The common name must be one of these. */
   readonly commonNames?: readonly string[] | undefined;
-  /**
-   * One of these must be a DNS name or IP address in subjectAltName. A certificate for `*.example.com`
-   * matches `a.example.com`.
-   */
+  /** The certificate's subjectAltName must contain one of these DNS names or IP addresses. A certificate for `*.example.com` matches `a.example.com`. */
   readonly hostnames?: readonly string[] | undefined;
 }
 
@@ -28,29 +25,26 @@ export function hasAllowedName(
 /**
  * Returns the revoked certificate of a chain, if there is one.
  *
- * @param presented The certificates that the peer has presented, the leaf first. As in etcd, only their
- *   serial numbers are compared.
- * @param trusted An intermediate CA among them is checked too. Otherwise its clients would get in by not
- *   sending it.
+ * @param presentedChain The certificates that the peer has presented, the leaf first. As in etcd, only their serial numbers are compared.
+ * @param trustedCas The trusted CAs. Intermediate CAs among them are checked too. Otherwise the clients of a revoked intermediate CA could get in by omitting that CA from their chain.
  */
 export function findRevoked(
-  presented: readonly X509Certificate[],
-  trusted: readonly X509Certificate[],
+  presentedChain: readonly X509Certificate[],
+  trustedCas: readonly X509Certificate[],
   { serials, serialsByIssuer }: Revocations,
 ): X509Certificate | undefined {
-  // Roots are skipped: they can't be revoked, and many have a small serial number that another CA has used
-  // too.
+  // Root CAs are skipped. A root can't be revoked, and many roots have a small serial number that another CA has also used, which would give a false match.
   const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
-  const revoked = presented.find(
+  const revoked = presentedChain.find(
     (certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)),
   );
   if (revoked !== undefined) return revoked;
   // Extends the chain with the trusted intermediates. A loop over a `Set` also visits what is added
   // meanwhile.
-  const chain = new Set(presented);
+  const chain = new Set(presentedChain);
   for (const certificate of chain)
-    for (const ca of trusted) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);
-  return trusted.find(
+    for (const ca of trustedCas) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);
+  return trustedCas.find(
     (ca) => chain.has(ca) && serialsByIssuer.get(parseCertificateFields(ca).issuer)?.has(ca.serialNumber),
   );
 }

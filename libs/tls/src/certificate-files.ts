@@ -3,7 +3,7 @@ import { messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { createEtcdSecureContext } from "./secure-context";
 
-/** The flags that name the files, for messages. */
+/** The names of the command line flags that set the TLS files, for error messages. */
 export interface TlsFlags {
   readonly cert: string;
   readonly key: string;
@@ -13,7 +13,7 @@ export interface TlsFlags {
 
 /** Paths of files in PEM. */
 export interface CertificateFiles {
-  /** The certificate with its intermediate certificates, and its key. Give both or neither. */
+  /** The file with the certificate and its intermediate certificates. Set both `cert` and `key`, or neither. */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   /** The CAs that sign the certificates of the other side. */
@@ -63,15 +63,14 @@ const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
 
 /**
- * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections use
- * it.
+ * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections load their certificates with this function.
  *
  * @throws {TlsFilesError}
  */
 export function readCertificates(files: CertificateFiles, read = readBlocking): Certificates {
   const { cert, key, trustedCa, flags = CLIENT_PORT_FLAGS } = files;
   return {
-    ...(cert !== undefined && key !== undefined && readPair(cert, key, flags, read)),
+    ...(cert !== undefined && key !== undefined && readCertificateAndKey(cert, key, flags, read)),
     ...(trustedCa !== undefined && {
       ca: readTlsFile(flags.trustedCa, trustedCa, parseCertificates, read).map(String),
     }),
@@ -93,10 +92,9 @@ export function readTlsFile<Content>(
 }
 
 /**
- * Parses all PEM certificates of a file, and ignores other text. OpenSSL would skip a corrupt one, so a half
- * written file would lock clients out.
+ * Parses all PEM certificates of a file, and ignores other text. A corrupt certificate is an error. OpenSSL would silently skip it, so a half-written CA file would lock clients out.
  *
- * @throws {Error} The file has no certificate in PEM, or a corrupt one.
+ * @throws {Error} The file has no PEM certificate, or a corrupt certificate.
  */
 export function parseCertificates(file: Buffer): X509Certificate[] {
   const blocks = file
@@ -111,7 +109,7 @@ export function parseCertificates(file: Buffer): X509Certificate[] {
   }
 }
 
-function readPair(certPath: string, keyPath: string, flags: TlsFlags, read: ReadFile): Certificates {
+function readCertificateAndKey(certPath: string, keyPath: string, flags: TlsFlags, read: ReadFile): Certificates {
   const privateKey = readTlsFile(flags.key, keyPath, parsePrivateKey, read);
   return readTlsFile(
     flags.cert,

@@ -3,9 +3,9 @@ import type { CertificatePair, CertificateRequest, RevocationRequest } from "./s
 export type { CertificatePair, CertificateRequest, RevocationRequest };
 
 /**
- * Makes a key, and a certificate for it.
+ * Generates a key pair and a certificate for it.
  *
- * @param issuer The CA. Without it, the certificate signs itself.
+ * @param issuer The CA that signs the certificate. If omitted, the certificate is self-signed.
  */
 export function issueCertificate(request: CertificateRequest, issuer?: CertificatePair): CertificatePair {
   return loadSigningModule().signCertificate(request, issuer);

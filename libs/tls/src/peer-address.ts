@@ -18,11 +18,7 @@ export function hasHostNames({ subjectAltName = "" }: X509Certificate): boolean 
   return /(?:^|, )(?:DNS|IP Address):/.test(subjectAltName);
 }
 
-/**
- * Returns whether a peer's certificate is for the address from which it connects, by etcd's rules
- * (`checkCertSAN`). The certificate must have the address, a name that resolves to it, or the name that the
- * address resolves to. One that names no hosts fits every address.
- */
+/** Returns whether a peer's certificate is valid for the address from which the peer connects, by etcd's rules (`checkCertSAN`). The certificate must contain the address, a name that resolves to the address, or the name from the address's reverse lookup. A certificate that names no hosts is valid for every address. */
 export async function isForAddress(
   certificate: X509Certificate,
   remoteAddress: string,
@@ -30,7 +26,7 @@ export async function isForAddress(
 ): Promise<boolean> {
   if (!hasHostNames(certificate) || isForHost(certificate, remoteAddress)) return true;
   const address = remoteAddress.replace(/%.*/, "");
-  // Node escapes the commas inside a name.
+  // Splitting at commas is safe, because Node escapes any comma inside a name.
   const names = certificate
     .subjectAltName!.toLowerCase()
     .split(", ")
@@ -42,8 +38,7 @@ export async function isForAddress(
   const matchesReverseLookup = async (): Promise<boolean> => {
     const name = (await lookups.nameOf(address)).toLowerCase().replace(/\.$/, "");
     if (names.includes(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) return true;
-    // A certificate for pods often leaves out the cluster's domain, which the resolver adds:
-    // *.peers.default.svc.
+    // A certificate for Kubernetes pods often omits the cluster's domain, as in `*.peers.default.svc`, while a reverse lookup includes the domain. So the pod's name is also resolved under each wildcard suffix.
     return await isAnyTrue(wildcardSuffixes.map((suffix) => resolvesToAddress(name.split(".")[0]! + suffix)));
   };
   return await isAnyTrue([
@@ -52,10 +47,7 @@ export async function isForAddress(
   ]);
 }
 
-/**
- * Resolves to true as soon as one lookup does, without waiting for slower ones. A lookup that fails counts as
- * false.
- */
+/** Resolves to true as soon as any of the promises resolves to true, without waiting for the others. A rejected promise counts as false. */
 function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
     const pending = results.map(async (result) => (await result) && resolve(true));

@@ -8,9 +8,7 @@ import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
 /**
- * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with
- * etcd. As in etcd, they are kept across restarts. They are regenerated if they are missing, unusable or
- * expired.
+ * Returns the paths of a self-signed certificate and its key: `cert.pem` and `key.pem` in `directory`. As in etcd, the files are kept across restarts. The files are regenerated if they are missing, unusable or expired.
  *
  * @throws {TlsFilesError} The files can't be read or written.
  */
@@ -23,8 +21,8 @@ export function selfSignedFiles(
     if (!isUsable(files)) {
       const { cert, key } = selfSignedCertificate(request);
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      write(files.key, key);
-      write(files.cert, cert);
+      writeAtomically(files.key, key);
+      writeAtomically(files.cert, cert);
     }
     return files;
   } catch (error) {
@@ -39,7 +37,7 @@ export function hasSelfSignedFiles(directory: string): boolean {
   try {
     return isUsable(certificatePaths(directory));
   } catch {
-    return false; // they can't be read
+    return false; // the files can't be read
   }
 }
 
@@ -47,7 +45,7 @@ export function hasSelfSignedFiles(directory: string): boolean {
  * Replaces a file atomically. Several gateways may share the directory and start at the same time, so each
  * uses its own temporary file.
  */
-function write(path: string, text: string): void {
+function writeAtomically(path: string, text: string): void {
   const temporaryPath = `${path}.${randomUUID()}`;
   try {
     replaceFile(path, text, 0o600, temporaryPath);
@@ -61,8 +59,8 @@ function certificatePaths(directory: string): { readonly cert: string; readonly 
 }
 
 function isUsable(files: { readonly cert: string; readonly key: string }): boolean {
-  const cert = read(files.cert);
-  const key = read(files.key);
+  const cert = readIfExists(files.cert);
+  const key = readIfExists(files.key);
   if (cert === undefined || key === undefined) return false;
   try {
     const certificate = new X509Certificate(cert);
@@ -70,11 +68,11 @@ function isUsable(files: { readonly cert: string; readonly key: string }): boole
       certificate.checkPrivateKey(createPrivateKey(key)) && certificate.validToDate.getTime() > Date.now()
     );
   } catch {
-    return false; // a process died while it wrote them
+    return false; // a process died while writing the files
   }
 }
 
-function read(path: string): Buffer | undefined {
+function readIfExists(path: string): Buffer | undefined {
   try {
     return readSmallFile(path);
   } catch (error) {

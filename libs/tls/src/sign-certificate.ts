@@ -49,9 +49,9 @@ export interface CertificateRequest {
   readonly commonName?: string;
   /** Host names and IP addresses of the owner. */
   readonly hosts: readonly string[];
-  /** The start of its validity, in milliseconds since 1970. Default: an hour ago. */
+  /** The start of the certificate's validity, in milliseconds since 1970. Default: an hour ago. */
   readonly validFrom?: number;
-  /** The end of its validity, in milliseconds since 1970. */
+  /** The end of the certificate's validity, in milliseconds since 1970. */
   readonly validUntil: number;
   /** The certificate's purpose. "authority" makes a CA, which signs other certificates. */
   readonly uses: "server" | "client" | "both" | "authority";
@@ -64,7 +64,7 @@ export interface CertificatePair {
 }
 
 export interface RevocationRequest {
-  /** In hexadecimal, as in Node's `X509Certificate.serialNumber`. */
+  /** The serial numbers of the certificates to revoke, in hexadecimal, as in Node's `X509Certificate.serialNumber`. */
   readonly serials: readonly string[];
   /** When the next list is due, in milliseconds since 1970. */
   readonly nextUpdate: number;
@@ -72,14 +72,14 @@ export interface RevocationRequest {
 
 /** How far a certificate is backdated, so that clients whose clock is behind accept it too. */
 const CLOCK_SKEW_MS = 60 * 60 * 1000;
-const ORGANIZATION = "2.5.4.10";
-const COMMON_NAME = "2.5.4.3";
+const ORGANIZATION_OID = "2.5.4.10";
+const COMMON_NAME_OID = "2.5.4.3";
 const ECDSA_WITH_SHA256 = new AlgorithmIdentifier({ algorithm: "1.2.840.10045.4.3.2" });
 
 /**
- * Makes a key, and a certificate for it. `issueCertificate` loads this file and calls it.
+ * Generates a key pair and a certificate for it. Called through `issueCertificate`, which loads this module lazily.
  *
- * @param issuer The CA. Without it, the certificate signs itself.
+ * @param issuer The CA that signs the certificate. If omitted, the certificate is self-signed.
  */
 export function signCertificate(request: CertificateRequest, issuer?: CertificatePair): CertificatePair {
   const { publicKey, privateKey } = generateKeyPairSync("ec", {
@@ -89,19 +89,19 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
   });
   const now = Date.now();
   const subject = subjectName(request);
-  const authority = issuer && parseTbsCertificate(issuer);
+  const issuerCertificate = issuer && parseTbsCertificate(issuer);
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,
     serialNumber: randomSerialNumber(),
     signature: ECDSA_WITH_SHA256,
-    issuer: authority?.subject ?? subject,
+    issuer: issuerCertificate?.subject ?? subject,
     subject,
     validity: new Validity({
       notBefore: new Date(request.validFrom ?? Math.min(now, request.validUntil) - CLOCK_SKEW_MS),
       notAfter: new Date(request.validUntil),
     }),
     subjectPublicKeyInfo: AsnConvert.parse(publicKey, SubjectPublicKeyInfo),
-    extensions: buildExtensions(request, publicKey, authority),
+    extensions: buildExtensions(request, publicKey, issuerCertificate),
   });
   const certificate = new Certificate({
     tbsCertificate,
@@ -111,7 +111,7 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
   return { cert: toPem("CERTIFICATE", certificate), key: privateKey };
 }
 
-/** Makes a list of revoked certificates (CRL), in PEM. `issueRevocations` loads this file and calls it. */
+/** Creates a certificate revocation list (CRL) in PEM. Called through `issueRevocations`, which loads this module lazily. */
 export function signRevocations({ serials, nextUpdate }: RevocationRequest, issuer: CertificatePair): string {
   const now = new Date();
   const tbsCertList = new TBSCertList({
@@ -124,7 +124,7 @@ export function signRevocations({ serials, nextUpdate }: RevocationRequest, issu
       revokedCertificates: serials.map(
         (serial) =>
           new RevokedCertificate({
-            userCertificate: toArrayBuffer(positive(Buffer.from(serial, "hex"))),
+            userCertificate: toArrayBuffer(toPositiveDerInteger(Buffer.from(serial, "hex"))),
             revocationDate: new Time(now),
           }),
       ),
@@ -140,8 +140,8 @@ export function signRevocations({ serials, nextUpdate }: RevocationRequest, issu
 
 function subjectName({ commonName }: CertificateRequest): Name {
   const attributes = [
-    [ORGANIZATION, "quorate"] as const,
-    ...(commonName ? [[COMMON_NAME, commonName] as const] : []),
+    [ORGANIZATION_OID, "quorate"] as const,
+    ...(commonName ? [[COMMON_NAME_OID, commonName] as const] : []),
   ];
   return new Name(
     attributes.map(
@@ -160,7 +160,7 @@ function parseTbsCertificate({ cert }: CertificatePair): TBSCertificate {
 function buildExtensions(
   { hosts, uses }: CertificateRequest,
   publicKey: Uint8Array,
-  authority: TBSCertificate | undefined,
+  issuerCertificate: TBSCertificate | undefined,
 ): Extensions {
   const extension = (extnID: string, critical: boolean, value: object): Extension =>
     new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
@@ -192,7 +192,7 @@ function buildExtensions(
           ),
         ]),
     extension(id_ce_subjectKeyIdentifier, false, new SubjectKeyIdentifier(keyIdOf(publicKey))),
-    ...(authority === undefined
+    ...(issuerCertificate === undefined
       ? []
       : [
           extension(
@@ -200,7 +200,7 @@ function buildExtensions(
             false,
             new AuthorityKeyIdentifier({
               keyIdentifier: new KeyIdentifier(
-                keyIdOf(new Uint8Array(AsnConvert.serialize(authority.subjectPublicKeyInfo))),
+                keyIdOf(new Uint8Array(AsnConvert.serialize(issuerCertificate.subjectPublicKeyInfo))),
               ),
             }),
           ),
@@ -211,11 +211,7 @@ function buildExtensions(
   ]);
 }
 
-/**
- * Returns the key identifier of a public key in DER: its SHA-1 hash.
- *
- * @param publicKey In DER.
- */
+/** Returns the key identifier of a DER-encoded public key: the key's SHA-1 hash. */
 function keyIdOf(publicKey: Uint8Array): ArrayBuffer {
   return toArrayBuffer(createHash("sha1").update(publicKey).digest());
 }
@@ -232,7 +228,7 @@ function randomSerialNumber(): ArrayBuffer {
 }
 
 /** Prepends a zero byte if the first bit is 1, which would make the number negative in DER. */
-function positive(bytes: Buffer): Buffer {
+function toPositiveDerInteger(bytes: Buffer): Buffer {
   return (bytes[0] ?? 0) >= 0x80 ? Buffer.concat([Buffer.alloc(1), bytes]) : bytes;
 }
 

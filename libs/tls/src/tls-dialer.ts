@@ -10,11 +10,7 @@ import {
 } from "./tls-verifier";
 
 export interface TlsDialerOptions extends TlsVerifierOptions {
-  /**
-   * How the server is verified. A "member" needs its host in subjectAltName. A "server" may have it in its
-   * common name, and may be signed by one of Node's bundled CAs. "any-host" needs only a valid certificate.
-   * With "anybody", the connection is encrypted but not verified.
-   */
+  /** How the server's certificate is verified. "member": the host must be in subjectAltName. "server": the host may also be in the common name, and Node's bundled CAs may be trusted too. "any-host": the certificate must be valid, but the host isn't checked. "anybody": the connection is encrypted but not verified. */
   readonly expects: "member" | "server" | "any-host" | "anybody";
 }
 
@@ -24,7 +20,7 @@ export class ServerRefusedError extends Error {
   readonly code = "server-refused";
 }
 
-type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols"> & {
+type DialTarget = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols"> & {
   readonly localAddress?: string;
 };
 
@@ -38,36 +34,29 @@ export class TlsDialer {
     dependencies: TlsVerifierDependencies,
   ) {
     const { files, expects } = options;
-    const trustsSystem = files.trustedCa === undefined && expects !== "anybody";
-    const ca = trustsSystem && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
+    const trustsSystemCas = files.trustedCa === undefined && expects !== "anybody";
+    const ca = trustsSystemCas && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
     this.#verifier = new TlsVerifier(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
-  /**
-   * Connects to `host`, or to a path or over a socket at which `host` is expected. Write nothing before
-   * `connected` is called. If the server's certificate is refused, the socket is destroyed with a
-   * {@link ServerRefusedError} instead.
-   */
-  connect(target: Target, connected: () => void): TLSSocket {
+  /** Opens a TLS connection to `target.host`, or over a unix socket path or an existing socket, where `host` is only the name to verify. Write nothing before `onConnected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
+  connect(target: DialTarget, onConnected: () => void): TLSSocket {
     const socket = this.inspect(target, (refusal) => {
-      if (refusal === undefined) connected();
+      if (refusal === undefined) onConnected();
       else socket.destroy(new ServerRefusedError(refusal));
     });
     return socket;
   }
 
-  /**
-   * Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it
-   * gracefully. Write nothing to it.
-   */
-  inspect(target: Target, onVerified: (refusal: string | undefined) => void): TLSSocket {
+  /** Like {@link connect}, but if the server's certificate is refused the connection stays open, so that the caller can close it gracefully. The caller must not write to a refused connection. */
+  inspect(target: DialTarget, onVerified: (refusal: string | undefined) => void): TLSSocket {
     const { host = "localhost" } = target;
     const socket: TLSSocket = connect(
       {
         ...target,
         ...(isIP(host) === 0 && { servername: host }),
         secureContext: this.#verifier.context(),
-        // `TlsVerifier` decides instead, and takes OpenSSL's result for the chain into account.
+        // Node's own verification is off. `TlsVerifier` decides instead, and takes OpenSSL's verdict on the chain into account.
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
       },

@@ -22,10 +22,7 @@ export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }
 
-/**
- * Detects certificates that were replaced on disk, which happens before they expire. A disk that hangs
- * doesn't block the thread.
- */
+/** Detects that certificate files were replaced on disk, as happens when certificates are renewed. The checks are asynchronous, so a hanging disk doesn't block the thread. */
 export class TlsFileWatch {
   readonly #paths: readonly string[];
   #fingerprint: string;
@@ -35,15 +32,10 @@ export class TlsFileWatch {
     this.#fingerprint = this.#paths.map(initialFingerprint).join();
   }
 
-  /**
-   * Returns a reader of the new contents, for {@link readTlsFiles}, if the files have changed since the last
-   * call.
-   *
-   * @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call.
-   */
+  /** Reads the files if they have changed since the last call. Returns a function that supplies the new contents to {@link readTlsFiles}, or `undefined` if nothing has changed. */
   async readIfChanged(): Promise<ReadFile | undefined> {
     const fingerprints = await Promise.all(
-      this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE)),
+      this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE_FINGERPRINT)),
     );
     if (fingerprints.join() === this.#fingerprint) return undefined;
     this.#fingerprint = fingerprints.join();
@@ -68,7 +60,7 @@ export function readTlsFiles(files: TlsFiles, read = readBlocking): TlsSecrets {
 }
 
 /** The fingerprint of a file whose `stat` fails. Reading the file then reports the cause. */
-const UNREADABLE = "unreadable";
+const UNREADABLE_FINGERPRINT = "unreadable";
 
 /** Returns a text that changes when a file is written or replaced. */
 function fileFingerprint({ ino, size, mtimeMs, ctimeMs }: Stats): string {
@@ -80,6 +72,6 @@ function initialFingerprint(path: string): string {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start, just before the first read
     return fileFingerprint(statSync(path));
   } catch {
-    return UNREADABLE;
+    return UNREADABLE_FINGERPRINT;
   }
 }

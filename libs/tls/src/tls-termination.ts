@@ -35,37 +35,31 @@ export interface TlsOptions extends TlsVerifierOptions {
 export interface TlsDependencies extends TlsVerifierDependencies {
   /** Returns the time in milliseconds, from any origin. */
   readonly now: () => number;
-  /** Gets the decrypted socket after each handshake. */
+  /** Called with the decrypted socket after each successful handshake. */
   readonly opened: (socket: Socket) => void;
 }
 
-/**
- * The parts of a socket that `tls.Server` uses. That class can't be used: it drops the client's chain, and
- * trusts only root CAs.
- */
+/** The internals of a TLS socket that Node's `tls.Server` uses, and that `TlsTermination` uses in its place. `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs. */
 interface ServerSocket extends TLSSocket {
   readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
   secureConnecting: boolean;
-  /** From now on, errors of TLS are "error" events. */
+  /** A Node internal. After this call, TLS errors are emitted as "error" events. */
   _releaseControl(): void;
 }
 
 /** The default handshake timeout, so that an idle client can't keep a connection open. */
 export const HANDSHAKE_TIMEOUT_MS = 5000;
-/** How long a refused client has to read the TLS alert that says why. */
-const ALERT_MS = 1000;
-/**
- * The window for rate-limiting the log of refusals. Within it, each address and reason is logged once, up to
- * `LOGGED_REFUSALS_MAX`.
- */
+/** How long the socket of a refused client stays open, so that the client can read the TLS alert with the reason. */
+const ALERT_READ_GRACE_MS = 1000;
+/** The time window for rate-limiting the log of refused connections. Within a window, each pair of address and reason is logged once, and at most `LOGGED_REFUSALS_MAX` pairs are logged. */
 const REFUSAL_LOG_WINDOW_MS = 1000;
 const LOGGED_REFUSALS_MAX = 20;
 
 /** Terminates TLS on accepted connections. */
 export class TlsTermination {
   readonly #verifier: TlsVerifier;
-  readonly #logged = new Set<string>();
-  #loggedSince = -Infinity;
+  readonly #loggedRefusals = new Set<string>();
+  #logWindowStartedAt = -Infinity;
 
   /** @throws {TlsFilesError} */
   constructor(
@@ -75,8 +69,7 @@ export class TlsTermination {
     const { clientCertificates, files } = options;
     this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
-      // A client presents its chain only in a full handshake, and must not change it later. So renegotiation
-      // is off, and with mTLS also session tickets.
+      // A client presents its certificate chain only in a full handshake, and must not change the chain later. So renegotiation is disabled, and with mTLS session tickets are disabled too.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -84,12 +77,12 @@ export class TlsTermination {
     });
   }
 
-  /** Looks for replaced files at once, which otherwise happens twice a second. */
+  /** Checks immediately whether the certificate files were replaced. The check also runs automatically twice a second. */
   checkFiles(): Promise<void> {
     return this.#verifier.checkFiles();
   }
 
-  /** Starts a handshake. The connection belongs to this object afterwards. */
+  /** Starts the TLS handshake on an accepted connection. This object takes ownership of the connection. */
   accept(connection: Duplex & RemoteAddress): void {
     const {
       clientCertificates,
@@ -105,50 +98,50 @@ export class TlsTermination {
       ALPNProtocols: [...protocols],
     }) as ServerSocket;
     socket._releaseControl();
-    let isDecided = false;
-    const refuse = (reason: string): void => {
-      if (isDecided) return;
-      isDecided = true;
+    let isAcceptedOrRefused = false;
+    const recordRefusal = (reason: string): void => {
+      if (isAcceptedOrRefused) return;
+      isAcceptedOrRefused = true;
       this.#logRefusal(address, reason);
     };
-    const close = (reason: string): void => {
-      refuse(reason);
+    const refuseAndClose = (reason: string): void => {
+      recordRefusal(reason);
       socket.destroy();
     };
-    const onDisconnect = (): void => close("it closed the connection during the handshake");
-    let deadline = startTimer(handshakeMs, () => close("its handshake took too long"));
+    const onDisconnect = (): void => refuseAndClose("it closed the connection during the handshake");
+    let closeTimer = startTimer(handshakeMs, () => refuseAndClose("its handshake took too long"));
     socket.once("end", onDisconnect).once("close", () => {
-      deadline.cancel();
+      closeTimer.cancel();
       onDisconnect();
     });
     socket.on("error", (error: Error & { readonly reason?: string }) => {
-      refuse(error.reason ?? error.message);
+      recordRefusal(error.reason ?? error.message);
       if (socket.destroyed) return;
-      // The close is delayed, or the client would often miss the alert that tells it why.
-      deadline.cancel();
-      deadline = startTimer(ALERT_MS, () => socket.destroy());
+      // Closing is delayed, because otherwise the client would often miss the TLS alert that gives the reason.
+      closeTimer.cancel();
+      closeTimer = startTimer(ALERT_READ_GRACE_MS, () => socket.destroy());
     });
-    const open = (): void => {
+    const acceptConnection = (): void => {
       // The connection may have been closed during the DNS lookup, because its certificate was revoked
       // meanwhile.
-      if (isDecided || socket.destroyed) return;
-      isDecided = true;
-      deadline.cancel();
+      if (isAcceptedOrRefused || socket.destroyed) return;
+      isAcceptedOrRefused = true;
+      closeTimer.cancel();
       socket.off("end", onDisconnect);
       socket.authorized = clientCertificates;
       socket.secureConnecting = false;
       this.dependencies.opened(socket);
     };
     socket.once("secure", () => {
-      if (isDecided) return;
-      if (!clientCertificates) return open();
+      if (isAcceptedOrRefused) return;
+      if (!clientCertificates) return acceptConnection();
       const { reason, certificate } = this.#verify(socket);
-      if (reason !== undefined) return close(reason);
+      if (reason !== undefined) return refuseAndClose(reason);
       const { remoteAddress } = address;
       // A connection over a unix socket has no address.
-      if (this.options.checksAddress !== true || remoteAddress === undefined) return open();
+      if (this.options.checksAddress !== true || remoteAddress === undefined) return acceptConnection();
       void isForAddress(certificate, remoteAddress).then((matches) =>
-        matches ? open() : close(wrongAddressText(certificate)),
+        matches ? acceptConnection() : refuseAndClose(wrongAddressText(certificate)),
       );
     });
   }
@@ -163,13 +156,13 @@ export class TlsTermination {
 
   #logRefusal(address: RemoteAddress, reason: string): void {
     const now = this.dependencies.now();
-    if (now - this.#loggedSince >= REFUSAL_LOG_WINDOW_MS) {
-      this.#loggedSince = now;
-      this.#logged.clear();
+    if (now - this.#logWindowStartedAt >= REFUSAL_LOG_WINDOW_MS) {
+      this.#logWindowStartedAt = now;
+      this.#loggedRefusals.clear();
     }
     const refusal = `${address.remoteAddress} ${reason}`;
-    if (this.#logged.has(refusal) || this.#logged.size >= LOGGED_REFUSALS_MAX) return;
-    this.#logged.add(refusal);
+    if (this.#loggedRefusals.has(refusal) || this.#loggedRefusals.size >= LOGGED_REFUSALS_MAX) return;
+    this.#loggedRefusals.add(refusal);
     this.dependencies.logger?.warn("rejected connection", { ...address, reason });
   }
 }

@@ -36,10 +36,7 @@ export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
-  /**
-   * Called when a certificate that was once accepted is revoked, after its connections were closed. It may
-   * have no open connection at that time.
-   */
+  /** Called when a new CRL revokes a certificate that was accepted earlier, after that certificate's connections were closed. The call also happens if the certificate has no open connection. */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -51,39 +48,36 @@ export interface RemoteAddress {
 /** The other side of a connection, after the handshake. */
 export interface TlsPeer {
   readonly role: TlsRole;
-  /** OpenSSL's code, if it has refused the chain. */
+  /** OpenSSL's error code, if OpenSSL has refused the peer's certificate chain. */
   readonly chainError: string | undefined;
   /** Returns why the certificate is not for the expected server, or `undefined` if it is. */
   readonly findHostMismatch?: (certificate: X509Certificate) => string | undefined;
 }
 
-/** Why the other side is refused, or else its certificate. */
+/** The result of verifying a peer: either the reason for refusing it, or its accepted certificate. */
 export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/**
- * How many accepted chains are remembered. That is more than members and applications use at a time. Older
- * ones are forgotten.
- */
-const ACCEPTED_MAX = 4096;
+/** How many accepted certificate chains are remembered, to check them against later CRLs. That is more than members and applications use at a time. The oldest chains are forgotten first. */
+const ACCEPTED_CHAINS_MAX = 4096;
 const FILE_POLL_MS = 500;
 
-const UNTRUSTED = "its certificate is not signed by a trusted CA";
-const CHAIN_ERRORS: Readonly<Record<string, string>> = {
+const UNTRUSTED_CA_MESSAGE = "its certificate is not signed by a trusted CA";
+const CHAIN_ERROR_MESSAGES: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate or a CA's has expired",
   CERT_NOT_YET_VALID: "its certificate or a CA's is not valid yet",
-  CERT_SIGNATURE_FAILURE: UNTRUSTED,
-  DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
-  SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
-  UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
+  CERT_SIGNATURE_FAILURE: UNTRUSTED_CA_MESSAGE,
+  DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED_CA_MESSAGE,
+  SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED_CA_MESSAGE,
+  UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED_CA_MESSAGE,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED_CA_MESSAGE,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED_CA_MESSAGE,
 };
 
 /** True if OpenSSL's verdict on a chain says that no trusted CA has signed it. */
 export function lacksTrustedCa(chainError: string): boolean {
-  return CHAIN_ERRORS[chainError] === UNTRUSTED;
+  return CHAIN_ERROR_MESSAGES[chainError] === UNTRUSTED_CA_MESSAGE;
 }
 
 /**
@@ -92,20 +86,19 @@ export function lacksTrustedCa(chainError: string): boolean {
  */
 export class TlsVerifier {
   readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
-  /** The chain that each open connection has presented. Empty without a CRL. */
+  /** The certificate chain that each open connection has presented. Tracked only if a CRL file is configured. */
   readonly #openConnections = new Map<TLSSocket, readonly X509Certificate[]>();
-  /** The chains that were accepted, by their fingerprints. Empty without `dependencies.revoked`. */
+  /** The certificate chains that were accepted, by their fingerprints. Tracked only if the callback `dependencies.revoked` is set. */
   readonly #acceptedChains = new Map<string, readonly X509Certificate[]>();
   #secrets: TlsSecrets = {};
-  #trusted: readonly X509Certificate[] = [];
+  #trustedCas: readonly X509Certificate[] = [];
   #context: SecureContext;
   #lastReload = Promise.resolve();
   /** The expired CRL that was last warned about. */
   #reportedExpiredCrl: Revocations | undefined;
 
   /**
-   * @param contextOptions Further options of the context. Without `files.trustedCa`, `ca` has the trusted
-   *   CAs.
+   * @param contextOptions Further options for the TLS context. If `files.trustedCa` is not set, the option `ca` gives the trusted CAs.
    * @throws {TlsFilesError}
    */
   constructor(
@@ -118,11 +111,11 @@ export class TlsVerifier {
     const fileGroups = groupFiles(options.files);
     this.#fileGroups = fileGroups.map((files) => ({ files, watch: new TlsFileWatch(files) }));
     const secrets = fileGroups
-      .map((part) => readTlsFiles(part))
-      .reduce((all, part) => ({ ...all, ...part }), {});
+      .map((group) => readTlsFiles(group))
+      .reduce((merged, groupSecrets) => ({ ...merged, ...groupSecrets }), {});
     this.#context = this.#applySecrets({ ...secrets, ...options.pair });
     this.#warnIfCrlExpired();
-    if (fileGroups.length > 0 && options.isShortLived !== true) TlsVerifier.#watch(new WeakRef(this));
+    if (fileGroups.length > 0 && options.isShortLived !== true) TlsVerifier.#pollFiles(new WeakRef(this));
   }
 
   /** Returns the context for the next handshake. */
@@ -155,7 +148,7 @@ export class TlsVerifier {
     if (this.options.files.crl !== undefined) {
       this.#openConnections.set(socket, chain);
       socket.once("close", () => this.#openConnections.delete(socket));
-      if (this.dependencies.revoked !== undefined) this.#remember(chain);
+      if (this.dependencies.revoked !== undefined) this.#rememberAcceptedChain(chain);
     }
     return { certificate: chain[0]! };
   }
@@ -164,11 +157,11 @@ export class TlsVerifier {
     const { role, chainError, findHostMismatch } = peer;
     const [leaf] = chain;
     if (leaf === undefined) return "it has no certificate";
-    if (chainError !== undefined && !isChainAcceptedByEtcd(chain, this.#trusted, role)) {
+    if (chainError !== undefined && !isChainAcceptedByEtcd(chain, this.#trustedCas, role)) {
       const text =
         chainError === "INVALID_PURPOSE"
           ? `its certificate is not valid for a ${role}`
-          : (CHAIN_ERRORS[chainError] ?? "its certificate is invalid");
+          : (CHAIN_ERROR_MESSAGES[chainError] ?? "its certificate is invalid");
       return `${text} (${chainError})`;
     }
     if (this.options.admitsOnlyServers === true && !hasUsage(leaf, "server"))
@@ -181,15 +174,15 @@ export class TlsVerifier {
 
   #findRevocation(chain: readonly X509Certificate[]): string | undefined {
     const { revocations } = this.#secrets;
-    const revoked = revocations && findRevoked(chain, this.#trusted, revocations);
+    const revoked = revocations && findRevoked(chain, this.#trustedCas, revocations);
     if (revoked === undefined) return undefined;
     const subject = revoked === chain[0] ? "its certificate" : "the certificate of its CA";
     return `${subject} is revoked: serial number ${revoked.serialNumber}`;
   }
 
-  #remember(chain: readonly X509Certificate[]): void {
+  #rememberAcceptedChain(chain: readonly X509Certificate[]): void {
     this.#acceptedChains.set(chain.map(({ fingerprint256 }) => fingerprint256).join(), chain);
-    if (this.#acceptedChains.size > ACCEPTED_MAX)
+    if (this.#acceptedChains.size > ACCEPTED_CHAINS_MAX)
       this.#acceptedChains.delete(this.#acceptedChains.keys().next().value!);
   }
 
@@ -197,7 +190,7 @@ export class TlsVerifier {
    * Polls the files. The timer holds only a weak reference, so polling ends when the verifier is
    * garbage-collected. Checks never overlap, however long they take.
    */
-  static #watch(verifier: WeakRef<TlsVerifier>): void {
+  static #pollFiles(verifier: WeakRef<TlsVerifier>): void {
     setAlignedTimer(
       backgroundClock,
       FILE_POLL_MS,
@@ -205,7 +198,7 @@ export class TlsVerifier {
         void verifier
           .deref()
           ?.checkFiles()
-          .then(() => TlsVerifier.#watch(verifier)),
+          .then(() => TlsVerifier.#pollFiles(verifier)),
     );
   }
 
@@ -239,7 +232,7 @@ export class TlsVerifier {
       ciphers,
     });
     this.#secrets = secrets;
-    this.#trusted = secrets.ca === undefined ? [] : parseCertificates(Buffer.from(secrets.ca.join("")));
+    this.#trustedCas = secrets.ca === undefined ? [] : parseCertificates(Buffer.from(secrets.ca.join("")));
     return context;
   }
 
@@ -250,14 +243,14 @@ export class TlsVerifier {
       this.dependencies.logger?.warn("closed connection", { ...peerLogFields(socket), reason });
       socket.destroy();
     }
-    const revoked = [...this.#acceptedChains].filter(
+    const revokedChains = [...this.#acceptedChains].filter(
       ([, chain]) => this.#findRevocation(chain) !== undefined,
     );
-    for (const [fingerprints] of revoked) this.#acceptedChains.delete(fingerprints);
-    if (revoked.length > 0) this.dependencies.revoked?.();
+    for (const [fingerprints] of revokedChains) this.#acceptedChains.delete(fingerprints);
+    if (revokedChains.length > 0) this.dependencies.revoked?.();
   }
 
-  /** Warns of an expired CRL. As in etcd, it stays in use, whereas OpenSSL would refuse every client. */
+  /** Logs a warning if the CRL has expired. As in etcd, an expired CRL stays in use, whereas OpenSSL would refuse every client. */
   #warnIfCrlExpired(): void {
     const { revocations } = this.#secrets;
     if (revocations?.nextUpdate === undefined || revocations === this.#reportedExpiredCrl) return;
@@ -275,7 +268,7 @@ export function systemAuthorities(): string[] {
   return [...new Set(getCACertificates("system"))];
 }
 
-/** Returns the peer's address as log fields. Call it early, because a closed socket no longer has them. */
+/** Returns the peer's address as log fields. Call this early, because a closed socket no longer reports its address. */
 export function peerLogFields({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
   return { remoteAddress: unmapIpv4(remoteAddress), remotePort };
 }

@@ -5,15 +5,14 @@ import type { TlsFiles } from "./tls-files";
 import type { TlsVerifierOptions } from "./tls-verifier";
 import { TlsTermination } from "./tls-termination";
 
-const VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
+const TLS_VERSION_RANGE = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 
 /**
- * Tests a certificate against a listener or a dialer, by a real handshake in memory. Host names are not
- * compared.
+ * Tests whether a peer would accept a certificate, by running a real TLS handshake in memory. Host names are not compared.
  *
  * @param role The role of the certificate's owner.
- * @param verifier The CAs, revoked certificates and allowed names of the other side.
- * @returns Why the other side refuses the certificate, or `undefined` if it accepts it.
+ * @param verifier The peer's trusted CAs, revoked certificates and allowed names.
+ * @returns The peer's reason for refusing the certificate, or `undefined` if the certificate is accepted.
  * @throws {TlsFilesError}
  */
 export async function trialHandshake(
@@ -21,8 +20,8 @@ export async function trialHandshake(
   role: TlsRole,
   verifier: Pick<TlsVerifierOptions, "files" | "allowedNames">,
 ): Promise<string | undefined> {
-  const owner = { files: { cert, key, flags } };
-  const other = { ...verifier, files: { ...verifier.files, ...owner.files } };
+  const ownerOptions = { files: { cert, key, flags } };
+  const peerOptions = { ...verifier, files: { ...verifier.files, ...ownerOptions.files } };
   const isClient = role === "client";
   const [clientEnd, serverEnd] = duplexPair();
   const now = (): number => 0;
@@ -32,10 +31,10 @@ export async function trialHandshake(
         if (reason !== undefined) resolve(reason);
       };
       new TlsTermination(
-        { ...(isClient ? other : owner), ...VERSIONS, clientCertificates: isClient },
+        { ...(isClient ? peerOptions : ownerOptions), ...TLS_VERSION_RANGE, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
       ).accept(serverEnd);
-      new TlsDialer(isClient ? { ...owner, expects: "anybody" } : { ...other, expects: "any-host" }, {})
+      new TlsDialer(isClient ? { ...ownerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" }, {})
         .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))
         .on("error", (error: Error) => resolve(error.message));
     });

@@ -16,7 +16,7 @@ export class TokenSettingsError extends Error {
   override readonly name = "TokenSettingsError";
 }
 
-/** A key file can't be read. That may be transient: a mount or a secrets agent may deliver it later. */
+/** A key file can't be read. The error may be transient: a mount or a secrets agent may deliver the file later. */
 export class UnreadableKeyError extends TokenSettingsError {}
 
 /** The parsed JWT settings of `--auth-token`, which has etcd's syntax. */
@@ -33,7 +33,7 @@ const ALGORITHMS: readonly string[] = [
   ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`)),
   "EdDSA",
 ];
-const FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
+const AUTH_TOKEN_FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
 const DEFAULT_TTL = "5m";
 /**
  * How many verified tokens are cached until they expire. Verifying a signature takes longer than a whole
@@ -56,8 +56,8 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
       .slice(1)
       .map((field): [string, string] => {
         const [name, ...value] = field.split("=");
-        if (!FIELDS.includes(name!) || value.length === 0)
-          throw new TokenSettingsError(`--auth-token: "${field}" is none of ${FIELDS.join("=, ")}=`);
+        if (!AUTH_TOKEN_FIELDS.includes(name!) || value.length === 0)
+          throw new TokenSettingsError(`--auth-token: "${field}" is none of ${AUTH_TOKEN_FIELDS.join("=, ")}=`);
         return [name!, value.join("=")];
       }),
   );
@@ -81,17 +81,16 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
 }
 
 /**
- * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates them.
+ * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates all issued tokens.
  *
- * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without
- * that claim is accepted too, because programs that sign their own tokens don't write it.
+ * Copies of a cluster often get the same key files, so the JWT claim `cluster` names the issuing cluster. A token without that claim is accepted too, because programs that sign their own tokens don't write the claim.
  */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;
   readonly #verify: (token: string) => unknown;
-  #keyHash = { tokenKey: "", hash: "" };
+  #cachedTokenKeyHash = { tokenKey: "", hash: "" };
 
-  /** @throws {TokenSettingsError} A key doesn't belong to the method, or to the other key. */
+  /** @throws {TokenSettingsError} A key doesn't suit the signing algorithm, or the public and private keys don't match. */
   constructor(
     { algorithm, ttlMs, signingKey, verificationKey }: JwtSettings,
     private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
@@ -139,16 +138,13 @@ export class JwtTokens implements TokenProvider {
     }
   }
 
-  /**
-   * Returns the value of the claim `cluster`. Clusters that began with the same flags have the same id, so a
-   * hash of the cluster's token key tells them apart.
-   */
+  /** Returns the value of the JWT claim `cluster`. Clusters that were bootstrapped with the same flags have the same id, so the value also contains a hash of the cluster's token key. */
   #clusterClaim({ tokenKey }: AuthState): string {
-    if (this.#keyHash.tokenKey !== tokenKey) {
+    if (this.#cachedTokenKeyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);
-      this.#keyHash = { tokenKey, hash };
+      this.#cachedTokenKeyHash = { tokenKey, hash };
     }
-    return `${formatClusterId(this.dependencies)}-${this.#keyHash.hash}`;
+    return `${formatClusterId(this.dependencies)}-${this.#cachedTokenKeyHash.hash}`;
   }
 }
 

@@ -11,10 +11,10 @@ export interface SimpleTokensOptions {
 
 /** How many verified tokens are cached. The oldest are evicted first. */
 const VERIFIED_CACHE_SIZE = 100_000;
-/** A token's use is recorded at most this often per TTL, and at most once in `USE_INTERVAL_MS_MIN`. */
-const USES_PER_TTL = 100;
+/** A token's use is recorded at most this many times per TTL, and at most once in `USE_INTERVAL_MS_MIN`. */
+const RECORDED_USES_PER_TTL = 100;
 const USE_INTERVAL_MS_MIN = 100;
-const ID_CHARACTERS = 22;
+const TOKEN_ID_LENGTH = 22;
 
 /**
  * The cache entry of a token with a valid signature. Verifying the signature for each request would take a
@@ -38,7 +38,7 @@ interface VerifiedToken {
  * restart. etcd's simple tokens are known only to the members that were up when they were issued.
  */
 export class SimpleTokens implements TokenProvider {
-  readonly #verified = new Map<string, VerifiedToken>();
+  readonly #verifiedTokenCache = new Map<string, VerifiedToken>();
   readonly #uses: TokenUses;
 
   constructor(
@@ -54,20 +54,18 @@ export class SimpleTokens implements TokenProvider {
     { isSession } = { isSession: false },
   ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    // A session token gets a negative issue time, so it counts as expired at every process that remembers no
-    // use of it.
+    // A session token gets a negative issue time. So the token counts as expired at any process that has no record of its use.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [
       Buffer.from(name).toString("base64url"),
       encodedIssueTime.toString(36),
       since.toString(36),
     ];
-    const text = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
-    const signature = signatureOf(tokenKey, text);
-    // The issue time is by this machine's clock. The other processes are sent the token's age, which is valid
-    // on any clock.
+    const signedText = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
+    const signature = signatureOf(tokenKey, signedText);
+    // The issue time comes from this machine's clock. Other processes are sent the token's age instead, which doesn't depend on synchronized clocks.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
-    return { token: `${text}.${signature.toString("base64url")}` };
+    return { token: `${signedText}.${signature.toString("base64url")}` };
   }
 
   /**
@@ -75,22 +73,22 @@ export class SimpleTokens implements TokenProvider {
    * revoked.
    */
   callerOf({ tokenKey }: AuthState, token: string): Caller | undefined {
-    const cached = this.#verified.get(token);
-    const verified = cached?.tokenKey === tokenKey ? cached : this.#verify(tokenKey, token);
-    if (verified === undefined || this.#uses.isRevoked(verified.id)) return undefined;
+    const cached = this.#verifiedTokenCache.get(token);
+    const verifiedToken = cached?.tokenKey === tokenKey ? cached : this.#verify(tokenKey, token);
+    if (verifiedToken === undefined || this.#uses.isRevoked(verifiedToken.id)) return undefined;
     const { ttlMs } = this.options;
     const now = this.dependencies.now();
-    const unusedMs = now - (this.#uses.lastUsedAt(verified.id) ?? verified.issuedAt);
+    const unusedMs = now - (this.#uses.lastUsedAt(verifiedToken.id) ?? verifiedToken.issuedAt);
     if (unusedMs > ttlMs) return undefined;
-    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / USES_PER_TTL))
-      this.#uses.recordUse(verified.id, now);
-    return verified.caller;
+    if (unusedMs >= Math.max(USE_INTERVAL_MS_MIN, ttlMs / RECORDED_USES_PER_TTL))
+      this.#uses.recordUse(verifiedToken.id, now);
+    return verifiedToken.caller;
   }
 
   revoke({ tokenKey }: AuthState, token: string): boolean {
-    const verified = this.#verify(tokenKey, token);
-    if (verified !== undefined) this.#uses.revoke(verified.id);
-    return verified !== undefined;
+    const verifiedToken = this.#verify(tokenKey, token);
+    if (verifiedToken !== undefined) this.#uses.revoke(verifiedToken.id);
+    return verifiedToken !== undefined;
   }
 
   start(): Subscription {
@@ -98,16 +96,16 @@ export class SimpleTokens implements TokenProvider {
   }
 
   #verify(tokenKey: string, token: string): VerifiedToken | undefined {
-    const verified = verifyToken(tokenKey, formatClusterId(this.dependencies), token);
-    if (verified === undefined) return undefined;
-    this.#verified.set(token, verified);
-    if (this.#verified.size > VERIFIED_CACHE_SIZE) this.#verified.delete(this.#verified.keys().next().value!);
-    return verified;
+    const verifiedToken = verifyToken(tokenKey, formatClusterId(this.dependencies), token);
+    if (verifiedToken === undefined) return undefined;
+    this.#verifiedTokenCache.set(token, verifiedToken);
+    if (this.#verifiedTokenCache.size > VERIFIED_CACHE_SIZE) this.#verifiedTokenCache.delete(this.#verifiedTokenCache.keys().next().value!);
+    return verifiedToken;
   }
 }
 
 /** Parses a token, and verifies its signature and its cluster. */
-function verifyToken(tokenKey: string, ownCluster: string, token: string): VerifiedToken | undefined {
+function verifyToken(tokenKey: string, ownClusterId: string, token: string): VerifiedToken | undefined {
   const signatureSeparator = token.lastIndexOf(".");
   const [user, issuedAt, sinceAndCluster, ...extraParts] = token.slice(0, signatureSeparator).split(".");
   if (
@@ -119,20 +117,20 @@ function verifyToken(tokenKey: string, ownCluster: string, token: string): Verif
   )
     return undefined;
   const [since = "", cluster] = sinceAndCluster.split("-");
-  if (cluster !== ownCluster) return undefined;
+  if (cluster !== ownClusterId) return undefined;
   const signature = Buffer.from(token.slice(signatureSeparator + 1), "base64url");
-  const expected = signatureOf(tokenKey, token.slice(0, signatureSeparator));
-  if (signature.length !== expected.length || !timingSafeEqual(signature, expected)) return undefined;
+  const expectedSignature = signatureOf(tokenKey, token.slice(0, signatureSeparator));
+  if (signature.length !== expectedSignature.length || !timingSafeEqual(signature, expectedSignature)) return undefined;
   const caller: Caller = {
     user: Buffer.from(user, "base64url").toString(),
     revision: undefined,
     since: parseInt(since, 36),
   };
-  return { caller, tokenKey, id: tokenIdOf(expected), issuedAt: parseInt(issuedAt, 36) };
+  return { caller, tokenKey, id: tokenIdOf(expectedSignature), issuedAt: parseInt(issuedAt, 36) };
 }
 
 function tokenIdOf(signature: Buffer): string {
-  return createHash("sha256").update(signature).digest("base64url").slice(0, ID_CHARACTERS);
+  return createHash("sha256").update(signature).digest("base64url").slice(0, TOKEN_ID_LENGTH);
 }
 
 function signatureOf(key: string, text: string): Buffer {

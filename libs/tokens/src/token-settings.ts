@@ -25,11 +25,7 @@ export const TOKEN_SETTINGS = {
   },
 } as const;
 
-/**
- * Returns a problem for each token setting that can't be used.
- *
- * @returns One sentence for a setting that can't be used.
- */
+/** Validates the token settings. Returns one message for each setting that can't be used. */
 export function checkTokenSettings({ authToken }: { readonly authToken: string }): BrokenRule[] {
   if (authToken === "simple") return [];
   try {
@@ -42,7 +38,7 @@ export function checkTokenSettings({ authToken }: { readonly authToken: string }
   }
 }
 
-/** @throws {TokenSettingsError} A key of JSON Web Tokens can't be used. */
+/** @throws {TokenSettingsError} A JWT key can't be used. */
 export function newTokenProvider(
   { authToken, tokenTtlMs }: { readonly authToken: string; readonly tokenTtlMs: number },
   dependencies: TokenDependencies,

@@ -3,8 +3,8 @@ import { decodeMessage, quorate, tryDecode, type QuotaRefusal } from "@quorate/p
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
-const { TokenUses: Message } = quorate.internal.v1;
-type Counts = quorate.internal.v1.WatcherCounts.$Properties;
+const { TokenUses: TokenUsesMessage } = quorate.internal.v1;
+type WatcherCountsMessage = quorate.internal.v1.WatcherCounts.$Properties;
 
 export interface WatcherQuotasDependencies {
   readonly transport: Pick<Transport, "publish" | "subscribe">;
@@ -12,53 +12,50 @@ export interface WatcherQuotasDependencies {
   readonly clock: Clock;
   /** Counts the open watchers of this process, by user. */
   readonly countOpenWatchers: () => ReadonlyMap<string, number>;
-  /** The limits by user. A fan-out has none: it learns them from the responses of gateways. */
+  /** Returns each user's watcher limit. A fan-out doesn't provide this function, and learns the limits from the gateways' responses. */
   readonly limits?: () => ReadonlyMap<string, number>;
 }
 
 /** A request of this process to open `count` watchers for a user. */
-interface Reservation {
+interface WatcherReservation {
   readonly user: string;
   readonly count: number;
-  /** Gets the refusal, if there is one. */
+  /** Called with the decision: a refusal, or `undefined` if the watchers may be opened. */
   readonly done: (refusal: QuotaRefusal | undefined) => void;
 }
 
-/** One exchange with the other processes, which decides a batch of reservations. */
-interface Round {
+/** One exchange of watcher counts with the other gateways and fan-outs, which decides a batch of quota reservations. */
+interface QuotaRound {
   readonly number: number;
-  readonly reservations: Set<Reservation>;
-  /** The processes whose response is missing. */
+  readonly reservations: Set<WatcherReservation>;
+  /** The ids of the processes that have not responded in this round yet. */
   readonly awaited: Set<string>;
   readonly reportedLimits: Map<string, number>;
   readonly timer: Timer;
 }
 
 /** The last watcher counts of another gateway or fan-out. */
-interface Peer {
+interface PeerWatcherCounts {
   readonly lastSeenAt: number;
   readonly hasLimits: boolean;
+  /** By user: the number of open watchers (`held`), and the number that the peer is currently trying to reserve (`claimed`). */
   readonly counts: ReadonlyMap<string, { readonly held: number; readonly claimed: number }>;
 }
 
 const HEARTBEAT_MS = 1000;
-/** A process that has sent nothing for this long counts as down, so that its clients can watch elsewhere. */
+/** A process that has sent nothing for this long is considered down. Its watchers then no longer count against quotas, so that its clients can watch elsewhere. */
 const PEER_TIMEOUT_MS = 5000;
-/** How long a round waits for responses. For a slower process, its last known counts are used. */
+/** How long to wait for the other processes' watcher counts. For a process that responds later, its last known counts are used. */
 const RESPONSE_TIMEOUT_MS = 500;
 
-/**
- * Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it
- * asks the others how many they have open. If two ask at once, the one with the lower id has priority.
- * Nothing is sent while no user has such a quota.
- */
+/** Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it asks the other processes how many watchers they have open. If two processes ask at the same time, the process with the lower id has priority. Nothing is sent while no user has a watcher quota. */
 export class WatcherQuotas {
-  readonly #peers = new Map<string, Peer>();
-  #waiting = new Set<Reservation>();
-  #round: Round | undefined;
-  #rounds = 0;
+  readonly #peers = new Map<string, PeerWatcherCounts>();
+  #waitingReservations = new Set<WatcherReservation>();
+  #currentRound: QuotaRound | undefined;
+  #roundCount = 0;
   #subscription: Subscription | undefined;
-  #timer: Timer | undefined;
+  #heartbeatTimer: Timer | undefined;
 
   /** @param id A random id of this process, new at each start. */
   constructor(
@@ -69,7 +66,7 @@ export class WatcherQuotas {
   start(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.tokenUses, ({ payload }) => {
-      const counts = tryDecode((bytes) => decodeMessage("TokenUses", Message, bytes), payload)?.watchers;
+      const counts = tryDecode((bytes) => decodeMessage("TokenUses", TokenUsesMessage, bytes), payload)?.watchers;
       if (counts != null && counts.sender !== this.id) this.#receive(counts);
     });
     this.#publish({ isNew: true });
@@ -77,18 +74,18 @@ export class WatcherQuotas {
 
   close(): void {
     this.#subscription?.unsubscribe();
-    this.#timer?.cancel();
-    this.#round?.timer.cancel();
+    this.#heartbeatTimer?.cancel();
+    this.#currentRound?.timer.cancel();
   }
 
-  /** True if some user has a limit. */
+  /** True if any user has a watcher limit, according to this process or a live peer. */
   get isActive(): boolean {
     return this.#hasLimits || [...this.#livePeers().values()].some(({ hasLimits }) => hasLimits);
   }
 
-  /** Called by a gateway when it has learned limits. */
+  /** Called by a gateway when the users' watcher limits have changed. */
   limitsChanged(): void {
-    if (this.#timer === undefined && this.#hasLimits) this.#publish({ isNew: true });
+    if (this.#heartbeatTimer === undefined && this.#hasLimits) this.#publish({ isNew: true });
   }
 
   /** Returns each user's number of watchers in the whole cluster, by the latest reports. */
@@ -99,25 +96,24 @@ export class WatcherQuotas {
   /**
    * Reserves quota for `count` more watchers of a user.
    *
-   * @param done Gets the decision, and may be called synchronously. It must open the watchers before it
-   *   returns.
+   * @param done Called with the decision, possibly synchronously. If the reservation is granted, `done` must open the watchers before it returns.
    * @returns A function that cancels the reservation.
    */
-  reserve(user: string, count: number, done: Reservation["done"]): () => void {
+  reserve(user: string, count: number, done: WatcherReservation["done"]): () => void {
     const reservation = { user, count, done };
     if (this.dependencies.limits?.().has(user) === false) done(undefined);
     else {
-      this.#waiting.add(reservation);
+      this.#waitingReservations.add(reservation);
       this.#startRound();
     }
-    return () => void (this.#waiting.delete(reservation) || this.#round?.reservations.delete(reservation));
+    return () => void (this.#waitingReservations.delete(reservation) || this.#currentRound?.reservations.delete(reservation));
   }
 
   get #hasLimits(): boolean {
     return (this.dependencies.limits?.().size ?? 0) > 0;
   }
 
-  #livePeers(): ReadonlyMap<string, Peer> {
+  #livePeers(): ReadonlyMap<string, PeerWatcherCounts> {
     const now = this.dependencies.clock.now();
     for (const [id, { lastSeenAt }] of this.#peers)
       if (now - lastSeenAt > PEER_TIMEOUT_MS) this.#peers.delete(id);
@@ -125,50 +121,48 @@ export class WatcherQuotas {
   }
 
   #startRound(): void {
-    if (this.#round !== undefined || this.#waiting.size === 0) return;
-    const awaited = new Set(this.#livePeers().keys());
-    const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decide());
-    this.#rounds += 1;
-    this.#round = {
-      number: this.#rounds,
-      reservations: this.#waiting,
-      awaited,
+    if (this.#currentRound !== undefined || this.#waitingReservations.size === 0) return;
+    const awaitedPeerIds = new Set(this.#livePeers().keys());
+    const timer = this.dependencies.clock.setTimer(RESPONSE_TIMEOUT_MS, () => this.#decideReservations());
+    this.#roundCount += 1;
+    this.#currentRound = {
+      number: this.#roundCount,
+      reservations: this.#waitingReservations,
+      awaited: awaitedPeerIds,
       reportedLimits: new Map(),
       timer,
     };
-    this.#waiting = new Set();
-    if (awaited.size === 0) this.#decide();
-    else this.#publish({ asks: this.#rounds });
+    this.#waitingReservations = new Set();
+    if (awaitedPeerIds.size === 0) this.#decideReservations();
+    else this.#publish({ asks: this.#roundCount });
   }
 
-  #decide(): void {
-    const { reservations, awaited, reportedLimits, timer } = this.#round!;
+  #decideReservations(): void {
+    const { reservations, awaited, reportedLimits, timer } = this.#currentRound!;
     timer.cancel();
     const limits = this.dependencies.limits?.() ?? reportedLimits;
     const totals = this.#totalsByUser(true);
     const openCounts = this.#totalsByUser(false);
-    const undecided: Reservation[] = [];
+    const deferredReservations: WatcherReservation[] = [];
     for (const reservation of reservations) {
       const { user, count, done } = reservation;
       const limit = limits.get(user) ?? Infinity;
-      const used = totals.get(user) ?? 0;
-      const fits = used + count <= limit;
-      if (fits) totals.set(user, used + count);
-      // The decision is deferred if a process with watchers of this user hasn't responded. It may have just
-      // exited, and this watcher may replace one of its own. Clients don't retry a refused watch.
+      const usedCount = totals.get(user) ?? 0;
+      const fitsQuota = usedCount + count <= limit;
+      if (fitsQuota) totals.set(user, usedCount + count);
+      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may have just exited, and the new watcher may be replacing one that it had. A wrong refusal is costly, because clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
-        undecided.push(reservation);
+        deferredReservations.push(reservation);
         continue;
       }
-      // The reported usage leaves out the reservations of others beyond the limit, because those will be
-      // refused too.
-      const reportedUsage = Math.min(used, Math.max(limit, openCounts.get(user) ?? 0));
-      done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
+      // The usage in the error message excludes other pending reservations that exceed the limit, because those reservations will be refused too.
+      const reportedUsage = Math.min(usedCount, Math.max(limit, openCounts.get(user) ?? 0));
+      done(fitsQuota ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
     }
-    this.#round = undefined;
-    this.#waiting = new Set([
-      ...undecided.filter((reservation) => reservations.has(reservation)),
-      ...this.#waiting,
+    this.#currentRound = undefined;
+    this.#waitingReservations = new Set([
+      ...deferredReservations.filter((reservation) => reservations.has(reservation)),
+      ...this.#waitingReservations,
     ]);
     if (this.#peers.size > 0) this.#publish({});
     this.#startRound();
@@ -189,11 +183,11 @@ export class WatcherQuotas {
     sender,
     hasLimits,
     isNew,
-    asks,
-    answersTo: responsesTo,
-    answers: responses,
+    asks: requestingRoundNumber,
+    answersTo: addresseeId,
+    answers: answeredRoundNumber,
     users,
-  }: Counts): void {
+  }: WatcherCountsMessage): void {
     const id = sender ?? "";
     const reportedCounts = (users ?? []).map(({ user, held, claimed, limit }) => ({
       user: user ?? "",
@@ -201,26 +195,26 @@ export class WatcherQuotas {
       claimed: claimed ?? 0,
       limit: limit ?? 0,
     }));
-    const counts = new Map(reportedCounts.map((entry) => [entry.user, entry]));
+    const counts = new Map(reportedCounts.map((userCounts) => [userCounts.user, userCounts]));
     this.#peers.set(id, { lastSeenAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
-    if (asks) this.#publish({ answersTo: id, answers: asks }, [...counts.keys()]);
-    else if ((isNew || this.#timer === undefined) && this.isActive) this.#publish({});
-    const round = this.#round;
-    if (round === undefined || responsesTo !== this.id || responses !== round.number) return;
+    if (requestingRoundNumber) this.#publish({ answersTo: id, answers: requestingRoundNumber }, [...counts.keys()]);
+    else if ((isNew || this.#heartbeatTimer === undefined) && this.isActive) this.#publish({});
+    const round = this.#currentRound;
+    if (round === undefined || addresseeId !== this.id || answeredRoundNumber !== round.number) return;
     for (const { user, limit } of reportedCounts) if (limit > 0) round.reportedLimits.set(user, limit);
-    if (round.awaited.delete(id) && round.awaited.size === 0) this.#decide();
+    if (round.awaited.delete(id) && round.awaited.size === 0) this.#decideReservations();
   }
 
   /**
-   * Publishes this process's counts. Every message has all counts, so a lost one does no lasting harm.
+   * Publishes this process's watcher counts. Every message has all counts, so a lost message does no lasting harm.
    *
    * @param requestedUsers The users whose limits the receiver needs.
    */
-  #publish(fields: Counts, requestedUsers: readonly string[] = []): void {
+  #publish(extraFields: WatcherCountsMessage, requestedUsers: readonly string[] = []): void {
     const { transport, subjects, clock } = this.dependencies;
     const openCounts = this.dependencies.countOpenWatchers();
     const limits = this.dependencies.limits?.();
-    const reservations = Map.groupBy(this.#round?.reservations ?? [], ({ user }) => user);
+    const reservations = Map.groupBy(this.#currentRound?.reservations ?? [], ({ user }) => user);
     const users = [...new Set([...openCounts.keys(), ...reservations.keys(), ...requestedUsers])].map(
       (user) => ({
         user,
@@ -229,9 +223,9 @@ export class WatcherQuotas {
         limit: limits?.get(user) ?? 0,
       }),
     );
-    const watchers = { ...fields, sender: this.id, hasLimits: this.#hasLimits, users };
-    this.#timer?.cancel();
-    this.#timer = this.isActive ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
-    transport.publish(subjects.tokenUses, Message.encode({ watchers }).finish());
+    const watchers = { ...extraFields, sender: this.id, hasLimits: this.#hasLimits, users };
+    this.#heartbeatTimer?.cancel();
+    this.#heartbeatTimer = this.isActive ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
+    transport.publish(subjects.tokenUses, TokenUsesMessage.encode({ watchers }).finish());
   }
 }

@@ -31,24 +31,23 @@ export interface BrokerAccess extends Pick<
   readonly login: string | undefined;
 }
 
-/** The number of characters of the public key that identify a user. Enough to be unique. */
-const LOGIN_CHARACTERS = 16;
-/** The size limit of a credentials file. A broker accepts no larger JWT. */
+/** How many characters of a user's public key form the user's inbox token. That is enough to be unique. */
+const INBOX_TOKEN_LENGTH = 16;
+/** The size limit of a credentials file. A broker would not accept a larger JWT anyway. */
 const CREDENTIALS_BYTES_MAX = 2 ** 20;
-/** The token in a creds file. */
+/** Matches the user JWT in a NATS creds file. */
 const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
 const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
 
 /**
- * Reads the files that the settings name. The result is for one connection, which reads them again whenever
- * it reconnects.
+ * Builds the connection options from the broker settings, and reads the files that the settings name. Each result is for one connection, which rereads the files whenever it reconnects.
  *
  * @throws {BrokerAccessError} A file is missing, invalid, or readable by all users, or two settings
  *   contradict each other.
  */
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
-  // The errors of the `nats` package would have the whole address, in which a password may have lost its `@`.
+  // The addresses are validated here because the `nats` package's errors would quote the whole address. A malformed address may contain a password that can't be recognized, because its `@` is missing.
   const invalidIndex = natsUrl.findIndex((url) => !isServerAddress(url));
   if (invalidIndex >= 0)
     throw new BrokerAccessError(
@@ -66,8 +65,8 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
     return { ...access, ...loadCredentials(brokerCredentials) };
   }
   if (urlLogin === undefined) return { ...access, login: undefined };
-  const mismatches = urls.filter(({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass);
-  if (mismatches.length > 0)
+  const urlsWithOtherLogin = urls.filter(({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass);
+  if (urlsWithOtherLogin.length > 0)
     throw new BrokerAccessError("All broker URLs must have the same user and password");
   if (urlLogin.user === "" || urlLogin.user.length > 64)
     throw new BrokerAccessError("The user in a broker's URL must have 1 to 64 characters");
@@ -89,9 +88,9 @@ export function readPublicKey(path: string): string {
   return parseUserKey(readCredentialsFile(path), path).publicKey;
 }
 
-/** Returns the inbox token for a public key: see {@link BrokerAccess.login}. */
+/** Returns the inbox token for a public key: the part of a subject that identifies the user's inboxes. See {@link BrokerAccess.login}. */
 export function inboxTokenForKey(publicKey: string): string {
-  return publicKey.slice(0, LOGIN_CHARACTERS);
+  return publicKey.slice(0, INBOX_TOKEN_LENGTH);
 }
 
 /**
@@ -104,7 +103,7 @@ export function inboxTokenForUser(user: string): string {
   );
 }
 
-/** What a broker's configuration must know of a user. */
+/** The data about a user that goes into a broker's configuration: a public key, or a name and password. */
 export type BrokerIdentity =
   | {
       readonly publicKey: string;
@@ -133,7 +132,7 @@ export function readBrokerIdentity(path: string): BrokerIdentity {
 }
 
 /** The content of a file of credentials. */
-type Secret = { readonly login: string } & (
+type BrokerSecret = { readonly login: string } & (
   | { readonly user: string; readonly pass: string }
   | { readonly key: UserKey; readonly jwt: string | undefined }
 );
@@ -143,7 +142,7 @@ function loadCredentials(
 ): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
   const initialSecret = readSecret(givenPath);
   const path = resolve(givenPath);
-  // A pipe can be read only once.
+  // The credentials may come from a pipe, which can be read only once and so is never reread.
   const isPipe = statSync(path, { throwIfNoEntry: false })?.isFile() === false;
   const secret = new RotatingSecret(initialSecret, () => (isPipe ? initialSecret : readSecret(path)));
   const credentialsFile: CredentialsFile = {
@@ -153,7 +152,7 @@ function loadCredentials(
       prefix.endsWith(`.inbox.${initialSecret.login}`)
         ? prefix.slice(0, -initialSecret.login.length) + secret.offered.login
         : prefix,
-    whyRefused: () => secret.problem ?? whyRefused(secret.newest, path),
+    whyRefused: () => secret.problem ?? guessRefusalReason(secret.newest, path),
   };
   return {
     authenticator: (nonce = "") => toLoginFields(secret.offer(), nonce),
@@ -162,7 +161,7 @@ function loadCredentials(
   };
 }
 
-function readSecret(path: string): Secret {
+function readSecret(path: string): BrokerSecret {
   const content = readCredentialsFile(path);
   const [, user, pass = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, pass, login: inboxTokenForUser(user) };
@@ -172,14 +171,14 @@ function readSecret(path: string): Secret {
   return { key, jwt, login: jwt === undefined ? keyToken : inboxTokenForJwt(jwt, keyToken) };
 }
 
-function toLoginFields(secret: Secret, nonce: string): Auth {
+function toLoginFields(secret: BrokerSecret, nonce: string): Auth {
   if ("user" in secret) return { user: secret.user, pass: secret.pass };
   const { key, jwt } = secret;
   return { nkey: key.publicKey, sig: key.sign(nonce), ...(jwt !== undefined && { jwt }) };
 }
 
 /** Guesses why a login was refused. A broker gives the same error for all causes. */
-function whyRefused(secret: Secret, path: string): string {
+function guessRefusalReason(secret: BrokerSecret, path: string): string {
   if ("user" in secret || secret.jwt === undefined) return `the broker doesn't know the secret in ${path}`;
   const expiry = expiryOfJwt(secret.jwt) ?? Infinity;
   return expiry <= Date.now()
@@ -204,10 +203,7 @@ function readCredentialsFile(path: string): string {
   }
 }
 
-/**
- * Finds the user's nkey in the content of a credentials file. An error never quotes the content, because it
- * may be another secret.
- */
+/** Finds the user's nkey in the content of a credentials file. An error never quotes the content, because the content may be some other secret. */
 function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
   const candidates = lines.length === 1 || USER_JWT.test(content) ? lines : [];
@@ -219,7 +215,7 @@ function parseUserKey(content: string, path: string): UserKey {
   return key;
 }
 
-/** Removes the user from a URL. The `nats` package doesn't do it, and would show the password in errors. */
+/** Splits a URL into the server address, user and password. The `nats` package doesn't strip credentials from a URL, and would show the password in errors. */
 function splitCredentials(url: string): {
   readonly server: string;
   readonly user?: string;

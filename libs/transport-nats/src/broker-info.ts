@@ -10,7 +10,7 @@ export interface BrokerInfo {
   readonly version: string;
   /** The name of the broker's cluster; `undefined` if it has none. */
   readonly cluster: string | undefined;
-  /** The addresses of all connected brokers of that cluster, including this one. */
+  /** The addresses of all connected brokers in the broker's cluster, including the broker itself. */
   readonly others: readonly string[];
   /** The maximum message size in bytes. */
   readonly payloadBytesMax: number;
@@ -32,35 +32,34 @@ export async function fetchBrokerInfo(
   settings: BrokerTlsSettings | BrokerTls = {},
 ): Promise<BrokerInfo> {
   const server = splitLogin(url).address;
-  const done = new AbortController();
+  const abortAllReads = new AbortController();
   const infoReceived = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
-    const plain = readBrokerFirstLine(server, {
+    const plaintextRead = readBrokerFirstLine(server, {
       timeoutMs,
-      signal: done.signal,
+      signal: abortAllReads.signal,
       beforeClose: async (line, socket) => {
         infoReceived.abort();
         if (/"tls_required": ?true/.test(line)) await closeAfterHandshake(socket, tls?.ownContext);
       },
     }).then((line) => ({ line, isHandshakeFirst: false }));
-    const encrypted = tls?.readInfoAfterHandshake(server, timeoutMs, infoReceived.signal).then(
+    const tlsFirstRead = tls?.readInfoAfterHandshake(server, timeoutMs, infoReceived.signal).then(
       (line) => ({ line, isHandshakeFirst: true }),
-      () => plain,
+      () => plaintextRead,
     );
-    const { line, isHandshakeFirst } = await Promise.race([plain, encrypted ?? plain]);
+    const { line, isHandshakeFirst } = await Promise.race([plaintextRead, tlsFirstRead ?? plaintextRead]);
     return { ...parseBrokerInfo(line), isHandshakeFirst };
   } catch (cause) {
     throw new BrokerUnreachableError([server], timeoutMs, { cause });
   } finally {
-    done.abort();
+    abortAllReads.abort();
     infoReceived.abort();
   }
 }
 
 /**
- * Counts the brokers that answer at these addresses. Several addresses may lead to the same broker. For a
- * cluster, the result is at least 2, because its other brokers may be down or have other addresses.
+ * Counts the distinct brokers that respond at these addresses. Several addresses may lead to the same broker. If a broker is part of a NATS cluster, the result is at least 2, because the cluster's other brokers may be down or have other addresses.
  *
  * @returns `undefined` if no broker answers.
  */

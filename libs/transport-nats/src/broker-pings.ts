@@ -2,7 +2,7 @@ import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 
 export interface BrokerPingsOptions {
   readonly pingIntervalMs?: number;
-  /** The number of unanswered pings after which a connection is stale, at the next ping. */
+  /** After this many unanswered pings, the connection is declared stale when the next ping is due. */
   readonly pingOutMax?: number;
 }
 
@@ -10,7 +10,7 @@ export interface PingedConnection {
   readonly isConnected: () => boolean;
   /** Resolves with the broker's response. Rejects if the connection has ended. */
   readonly ping: () => Promise<void>;
-  /** Counts the bytes that have come from the broker. */
+  /** Returns the total number of bytes received from the broker. */
   readonly receivedBytes: () => number;
   readonly onStale: () => void;
 }
@@ -22,21 +22,14 @@ interface PingState {
   receivedBytes: number;
 }
 
-const INTERVAL_MS = 500;
+const PING_INTERVAL_MS = 500;
 const UNANSWERED_PINGS_MAX = 2;
-/**
- * Each connection is pinged once within this many intervals. Otherwise the broker would ping it after its
- * `ping_interval` of 2 s, and wake the process at another moment.
- */
+/** Each connection is pinged at least once within this many ping intervals. Otherwise the broker would ping the idle connection after its `ping_interval` of 2 s, which would wake this process an extra time. */
 const INTERVALS_PER_CYCLE = 3;
 
-/**
- * Pings a broker to detect that it hangs. The `nats` library can do this too, but each connection would wake
- * the process at moments of its own, and a member has six. The connections to one broker are pinged
- * round-robin, until one of them misses a pong.
- */
+/** Pings a broker to detect that it hangs. The `nats` library can do this too, but there each connection has its own timer that wakes the process, and a member has six connections. Here the connections to one broker share a timer and are pinged round-robin. Once a connection misses a pong, all connections are pinged. */
 export class BrokerPings {
-  #states: PingState[] = [];
+  #pingStates: PingState[] = [];
   #timer: Timer | undefined;
   #roundRobinIndex = 0;
 
@@ -52,34 +45,34 @@ export class BrokerPings {
   }
 
   add(connection: PingedConnection): void {
-    this.#states.push({ connection, unanswered: 0, receivedBytes: 0 });
-    this.#timer ??= setAlignedInterval(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () =>
+    this.#pingStates.push({ connection, unanswered: 0, receivedBytes: 0 });
+    this.#timer ??= setAlignedInterval(this.clock, this.options.pingIntervalMs ?? PING_INTERVAL_MS, () =>
       this.#tick(),
     );
   }
 
   remove(connection: PingedConnection): void {
-    this.#states = this.#states.filter((state) => state.connection !== connection);
-    if (this.#states.length > 0) return;
+    this.#pingStates = this.#pingStates.filter((state) => state.connection !== connection);
+    if (this.#pingStates.length > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
   #connected(): PingState[] {
-    return this.#states.filter(({ connection }) => connection.isConnected());
+    return this.#pingStates.filter(({ connection }) => connection.isConnected());
   }
 
   #tick(): void {
-    for (const state of this.#states) {
+    for (const state of this.#pingStates) {
       const bytes = state.connection.receivedBytes();
-      // On a slow link, a response waits behind a large message. So any byte shows that the broker lives.
+      // On a slow link, a pong may be queued behind a large message. So any received byte counts as proof that the broker is alive.
       if (bytes !== state.receivedBytes || !state.connection.isConnected()) state.unanswered = 0;
       state.receivedBytes = bytes;
     }
     const connected = this.#connected();
     const isResponseMissing = connected.some(({ unanswered }) => unanswered > 0);
-    const count = isResponseMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
-    for (let pinged = 0; pinged < count; pinged += 1) {
+    const pingCount = isResponseMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
+    for (let pinged = 0; pinged < pingCount; pinged += 1) {
       this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connected.length;
       this.#pingOrGiveUp(connected[this.#roundRobinIndex]!);
     }
@@ -94,6 +87,6 @@ export class BrokerPings {
       return state.connection.onStale();
     }
     state.unanswered += 1;
-    state.connection.ping().then(resetCount, resetCount); // without a connection, no response is missing
+    state.connection.ping().then(resetCount, resetCount); // a ping that fails because the connection has ended doesn't count as unanswered
   }
 }

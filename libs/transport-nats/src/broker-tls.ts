@@ -17,14 +17,14 @@ import { BrokerAccessError } from "./errors";
 import { parseBrokerError, readBrokerFirstLine, type FirstLineOptions } from "./read-first-line";
 import { RotatingSecret } from "./rotating-secret";
 
-/** Files in PEM format. */
+/** The TLS settings for connections to the brokers. The files are in PEM format. */
 export interface BrokerTlsSettings {
   /** The CA that signed the brokers' certificates. */
   readonly brokerTrustedCaFile?: string | undefined;
   /** This client's certificate, for brokers that require one. */
   readonly brokerCertFile?: string | undefined;
   readonly brokerKeyFile?: string | undefined;
-  /** Demands TLS also if no file and no address does. */
+  /** Requires TLS even if no certificate file is set and no address begins with `tls://`. */
   readonly needsTls?: boolean | undefined;
 }
 
@@ -33,23 +33,14 @@ const TLS_FLAGS = {
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/**
- * A broker that hasn't sent its INFO after this time may be waiting for a TLS handshake. The handshake isn't
- * tried earlier, because other brokers log it as an error.
- */
+/** How long to wait for a broker's plaintext INFO before trying a TLS handshake first (NATS's `handshake_first`). The handshake isn't tried earlier, because ordinary brokers log it as an error. */
 const INFO_WAIT_MS = 200;
-/**
- * The longer wait of a reconnect to brokers that used to send their INFO first. After a failure they are
- * busy, and further handshakes add to their load.
- */
+/** How long a reconnect waits for a plaintext INFO before trying a TLS handshake first, if the brokers previously sent their INFO first. The wait is longer because brokers are busy after a failure, and needless handshakes add to their load. */
 const RECONNECT_INFO_WAIT_MS = 1000;
-/** What OpenSSL reports if it gets plain text. */
-const PLAIN_TEXT = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
-/**
- * Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the
- * host name either.
- */
-const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
+/** Matches OpenSSL's error codes for a peer that sends plain text instead of TLS. */
+const PLAINTEXT_ERROR_CODE = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
+/** Matches the Bun versions before 1.4, whose TLS is unsafe: they trust the system's CAs even if a CA is configured. Some of these versions don't check the host name either. */
+const UNSAFE_BUN_VERSIONS = /^(?:0|1\.[0-3])\./;
 
 /**
  * The TLS state of one connection to the brokers: its current certificates, and whether the handshake comes
@@ -66,8 +57,8 @@ export class BrokerTls {
     private readonly servers: readonly string[],
     { trustedCa, cert, key }: CertificateFiles,
   ) {
-    this.#clientCertificate = renewable({ cert, key });
-    this.#trustedCas = renewable({ trustedCa });
+    this.#clientCertificate = createRotatingCertificates({ cert, key });
+    this.#trustedCas = createRotatingCertificates({ trustedCa });
   }
 
   /**
@@ -78,11 +69,11 @@ export class BrokerTls {
     const { brokerTrustedCaFile: ca, brokerCertFile: certFile, brokerKeyFile: keyFile } = settings;
     if ((certFile === undefined) !== (keyFile === undefined))
       throw new BrokerAccessError("Give both --broker-cert-file and --broker-key-file, or neither");
-    // The library ignores the scheme, and would send the password to a broker without TLS.
-    const isDemanded = settings.needsTls === true || servers.some((url) => url.startsWith("tls://"));
-    if (ca === undefined && certFile === undefined && !isDemanded) return undefined;
+    // A `tls://` address must enable TLS here. The `nats` library ignores the scheme, and would send the password to a broker without TLS.
+    const isTlsRequired = settings.needsTls === true || servers.some((url) => url.startsWith("tls://"));
+    if (ca === undefined && certFile === undefined && !isTlsRequired) return undefined;
     const { bun = "" } = process.versions;
-    if (UNSAFE_BUN.test(bun))
+    if (UNSAFE_BUN_VERSIONS.test(bun))
       throw new BrokerAccessError(
         `Cannot use TLS under Bun ${bun}, which accepts wrong certificates: use Bun 1.4 or newer`,
       );
@@ -94,12 +85,12 @@ export class BrokerTls {
     }
   }
 
-  /** The options for the library, which reads them again for each attempt to connect. */
+  /** The TLS options for the `nats` library. They are getters, because the library reads them again for each connection attempt. */
   get options(): TlsOptions {
     return Object.defineProperties<TlsOptions>(
       {},
       {
-        checkServerIdentity: { enumerable: true, value: identityCheck(this.servers) },
+        checkServerIdentity: { enumerable: true, value: createServerIdentityCheck(this.servers) },
         secureContext: { enumerable: true, get: () => this.#nextContext() },
         handshakeFirst: { get: () => this.#isHandshakeFirst },
       },
@@ -110,18 +101,18 @@ export class BrokerTls {
     return this.#isHandshakeFirst;
   }
 
-  /** What is wrong with the files, as far as this side can tell. */
+  /** Describes what is wrong with the certificate files, such as an unreadable file or an expired certificate. `undefined` if this client sees no problem. */
   get problem(): string | undefined {
     const { cert } = this.#clientCertificate.newest;
     const expiry = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo);
-    const expired =
+    const expiryMessage =
       expiry < Date.now()
         ? `the certificate of ${TLS_FLAGS.cert} (tls.certFile) expired at ${new Date(expiry).toISOString()}`
         : undefined;
-    return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expired;
+    return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expiryMessage;
   }
 
-  /** This client's certificate, for a handshake that checks nothing. */
+  /** A TLS context with only this client's certificate, for probing handshakes that don't verify the broker. */
   get ownContext(): SecureContext {
     return createEtcdSecureContext(this.#clientCertificate.newest);
   }
@@ -131,19 +122,14 @@ export class BrokerTls {
     this.#clientCertificate.accept();
   }
 
-  /**
-   * Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a
-   * plaintext INFO on another connection can abort it.
-   */
+  /** Returns the INFO line of a broker with `handshake_first`. The handshake starts after a short delay, so that the caller can abort it if a plaintext INFO arrives on another connection. */
   async readInfoAfterHandshake(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await abortableDelay(INFO_WAIT_MS, signal);
     return readBrokerFirstLine(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
-   * Detects whether the brokers have `handshake_first`, in parallel with an attempt to connect. If only some
-   * have it, the handshake comes first: the others refuse that at once, while the opposite mistake takes a
-   * timeout.
+   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO), in parallel with a connection attempt. If only some brokers have it, this client starts with the handshake. The other brokers refuse such an attempt at once, whereas the opposite mistake costs a timeout.
    *
    * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the
    *   right one. Never rejects.
@@ -161,18 +147,16 @@ export class BrokerTls {
       this.#isHandshakeFirst = true;
     } catch (error) {
       const { errors = [] } = error as { readonly errors?: readonly NodeJS.ErrnoException[] };
-      const plaintextServers = this.servers.filter((_, index) => PLAIN_TEXT.test(errors[index]?.code ?? ""));
+      const plaintextServers = this.servers.filter((_, index) => PLAINTEXT_ERROR_CODE.test(errors[index]?.code ?? ""));
       if (!signal.aborted) await this.#detectOrderFromFirstLines(plaintextServers, { timeoutMs, signal });
     }
     return this.#isHandshakeFirst !== wasHandshakeFirst;
   }
 
   /**
-   * Sets the order by the first line of brokers that have answered a handshake in plain text. An ordinary
-   * broker sends an INFO. A broker with `handshake_first` sends an error if it is at `max_connections`.
+   * Decides between handshake-first and INFO-first from the first line of each broker that answered a TLS handshake in plain text. An ordinary broker sends an INFO. A broker with `handshake_first` sends a plaintext error if it is at `max_connections`.
    *
-   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so
-   * the broker refuses the connection of `detectHandshakeOrder`.
+   * Without this check a wrong guess could last forever: an attempt that waits for an INFO takes the broker's last free connection, so the broker refuses the probe of `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
     const lines = await Promise.all(
@@ -208,16 +192,13 @@ function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-function renewable(files: CertificateFiles): RotatingSecret<Certificates> {
+function createRotatingCertificates(files: CertificateFiles): RotatingSecret<Certificates> {
   const read = (): Certificates => readCertificates({ ...files, flags: TLS_FLAGS });
   return new RotatingSecret(read(), read);
 }
 
-/**
- * Returns the check of a broker's certificate against its address. The `nats` library doesn't pass a broker's
- * IP address to Node, so Node would look for `localhost` in the certificate.
- */
-function identityCheck(urls: readonly string[]): typeof checkServerIdentity {
+/** Returns a function that checks a broker's certificate against the broker's address. The `nats` library doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate. */
+function createServerIdentityCheck(urls: readonly string[]): typeof checkServerIdentity {
   const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
   return (host: string, presented: PeerCertificate) => {
     const certificate = new X509Certificate(presented.raw);

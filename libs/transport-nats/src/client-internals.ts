@@ -9,7 +9,7 @@ import { reserveSplitPayloads, type PayloadParser } from "./split-payload";
  * which is pinned: read `nats-base-client/protocol.js` again before an upgrade.
  */
 export interface ClientInternals {
-  /** True from a complete handshake until its socket ends. The public API does not tell this. */
+  /** True from a completed handshake until the socket ends. The library's public API doesn't expose this. */
   readonly connected: boolean;
   /** The address of this side of the connection. */
   readonly localAddress: string | undefined;
@@ -17,48 +17,34 @@ export interface ClientInternals {
   readonly receivedBytes: number;
   /** True if the connection uses TLS. */
   readonly isEncrypted: boolean;
-  /** Called synchronously with each status. The public iterator reports it some turns later. */
+  /** Registers a listener that is called synchronously with each status event. The library's public iterator would report the event several event loop turns later. */
   onStatus(listener: (status: Status) => void): void;
-  /**
-   * Called with the text of each `-ERR` of the broker, before the status event. That event has only a code,
-   * which is the same for all limits.
-   */
+  /** Registers a listener for the text of each `-ERR` from the broker. The listener runs before the status event, which has only an error code that is the same for all of the broker's limits. */
   onError(listener: (text: string) => void): void;
-  /** Called with each ping of the broker, which the library answers without a status. */
+  /** Registers a listener for the broker's pings. The library answers pings without emitting a status event. */
   onPing(listener: () => void): void;
   /**
    * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker
    * never reads.
    */
   destroySocket(): void;
-  /**
-   * Ends each attempt to reconnect when the next one begins. The library lets an attempt that has timed out
-   * go on. If its socket connects later and then closes, the library takes that for the loss of the working
-   * connection, and opens a second one beside it. Messages then arrive twice, and the bytes of both sockets
-   * get mixed.
-   */
+  /** Makes each reconnect attempt end when the next attempt begins. By default the library lets a timed-out attempt continue. If that attempt's socket connects later and then closes, the library thinks that the working connection was lost, and opens a second connection. Messages then arrive twice, and the bytes of both sockets get mixed. */
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /**
-   * Sets the TLS server name of the brokers that were learned by gossip. The library knows that name only if
-   * it has connected by it.
-   */
+  /** Sets the TLS server name for the brokers that were learned by gossip. The library knows a server name only if it has itself connected by that name. */
   setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
-  /**
-   * Keeps reconnecting after the system clock was set back. The library waits some time after its last
-   * attempt, measured with the system clock. So it would wait for as long as the clock was set back.
-   */
+  /** Keeps reconnects working after the system clock was set back. The library measures the delay since its last attempt with the system clock. So without this patch it would wait for as long as the clock was set back. */
   ignoreClockChanges(): void;
-  /** Ends a connection whose broker doesn't answer, and connects again. It tries that broker last. */
+  /** Closes a connection whose broker doesn't respond, and reconnects. The unresponsive broker is tried last. */
   closeStaleConnection(): void;
-  /** Writes published messages to the socket now, instead of at the end of the turn. */
+  /** Writes published messages to the socket now, instead of at the end of the event loop turn. */
   flushNow(): void;
-  /** Retries after a refused login. The library would close the client for good. */
+  /** Makes the library keep retrying after a refused login. By default it would close the client permanently. */
   retryRefusedLogins(): void;
-  /** See {@link reserveSplitPayloads}. */
+  /** Makes the parser preallocate an exact-size buffer for a payload that arrives in several chunks. See {@link reserveSplitPayloads}. */
   reserveSplitPayloads(): void;
 }
 
@@ -70,14 +56,14 @@ interface BrokerSocket {
   destroy(): void;
 }
 
-interface Attempt {
-  /** If it is true, the attempt doesn't report the end of its socket. */
+interface ConnectionAttempt {
+  /** If true, the library doesn't report the closing of this attempt's socket as a disconnect. */
   done: boolean;
   /** Set when TCP has connected, and again after the TLS handshake. */
   socket?: BrokerSocket | undefined;
 }
 
-interface Protocol {
+interface NatsProtocolHandler {
   readonly connected: boolean;
   disconnect(): void;
   flushPending(): void;
@@ -87,7 +73,7 @@ interface Protocol {
   parser: PayloadParser;
   readonly listeners: { push(status: Status): void; stop(): void }[];
   /** The library creates a new transport for each attempt to connect. */
-  transport: Attempt | undefined;
+  transport: ConnectionAttempt | undefined;
   readonly servers: {
     /** `lastConnect`: the time of the last attempt, in milliseconds since 1970; 0 means never. */
     getServers(): {
@@ -101,7 +87,7 @@ interface Protocol {
     tlsName: string;
     addServer(url: string, gossiped: boolean): void;
   };
-  /** Called before each attempt to reconnect. */
+  /** The library calls `reconnectDelayHandler` before each attempt to reconnect. */
   readonly options: { ignoreAuthErrorAbort?: boolean; reconnectDelayHandler: () => number };
 }
 
@@ -109,7 +95,7 @@ interface Protocol {
  * @throws {TransportConfigurationError} The installed version of the library differs from the expected one.
  */
 export function internalsOf(connection: NatsConnection): ClientInternals {
-  const { protocol } = connection as NatsConnection & { readonly protocol?: Partial<Protocol> };
+  const { protocol } = connection as NatsConnection & { readonly protocol?: Partial<NatsProtocolHandler> };
   if (!isProtocol(protocol)) {
     throw new TransportConfigurationError(
       "Cannot use this version of the nats package: 2.29.3 is expected",
@@ -131,10 +117,10 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
     },
     onStatus: (listener) => void protocol.listeners.push({ push: listener, stop: () => {} }),
     onError: (listener) => {
-      const handle = protocol.processError.bind(protocol);
+      const originalProcessError = protocol.processError.bind(protocol);
       protocol.processError = (line) => {
         listener(decodeUtf8(line));
-        handle(line);
+        originalProcessError(line);
       };
     },
     onPing: (listener) => {
@@ -149,9 +135,9 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       let { transport } = protocol;
       Object.defineProperty(protocol, "transport", {
         get: () => transport,
-        set: (next: Attempt) => {
-          if (transport !== undefined) abandon(transport);
-          transport = next;
+        set: (nextAttempt: ConnectionAttempt) => {
+          if (transport !== undefined) abandonAttempt(transport);
+          transport = nextAttempt;
         },
       });
     },
@@ -170,17 +156,16 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
         if (server.gossiped || server.src === url) server.tlsName ||= tlsName;
     },
     ignoreClockChanges: () => {
-      const delayMs = protocol.options.reconnectDelayHandler;
+      const originalDelayHandler = protocol.options.reconnectDelayHandler;
       protocol.options.reconnectDelayHandler = () => {
         const now = Date.now();
         for (const server of protocol.servers.getServers())
           if (server.lastConnect > now) server.lastConnect = 0;
-        return delayMs();
+        return originalDelayHandler();
       };
     },
     closeStaleConnection: () => {
-      // The library goes through its list in turn, but begins its first reconnect with the broker that it
-      // has.
+      // The library tries its servers round-robin, but begins its first reconnect with the current broker. So that broker is moved to the end of the list.
       const servers = protocol.servers.getServers();
       if (servers[0] === protocol.servers.getCurrentServer()) servers.push(servers.shift()!);
       protocol.disconnect();
@@ -194,23 +179,23 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       reserveSplitPayloads(parser);
       Object.defineProperty(protocol, "parser", {
         get: () => parser,
-        set: (next: PayloadParser) => reserveSplitPayloads((parser = next)),
+        set: (nextParser: PayloadParser) => reserveSplitPayloads((parser = nextParser)),
       });
     },
   };
 }
 
-function abandon(attempt: Attempt): void {
+function abandonAttempt(attempt: ConnectionAttempt): void {
   let { socket } = attempt;
   attempt.done = true;
   socket?.destroy();
   Object.defineProperty(attempt, "socket", {
     get: () => socket,
-    set: (late: BrokerSocket | undefined) => (socket = late)?.destroy(),
+    set: (lateSocket: BrokerSocket | undefined) => (socket = lateSocket)?.destroy(),
   });
 }
 
-function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protocol {
+function isProtocol(protocol: Partial<NatsProtocolHandler> | undefined): protocol is NatsProtocolHandler {
   return (
     typeof protocol?.connected === "boolean" &&
     typeof protocol.disconnect === "function" &&
@@ -267,10 +252,7 @@ interface RawMessage {
   readonly _rdata: Uint8Array;
 }
 
-/**
- * Returns the headers as bytes. The library only gives them decoded, by a parser that isn't safe for
- * untrusted input.
- */
+/** Returns a message's headers as raw bytes. The library offers them only in decoded form, and its parser isn't safe for untrusted input. */
 export function rawHeaderBlock(message: Msg): Uint8Array | undefined {
   // An endpoint of a service gets a wrapped message.
   const { msg = message } = message as { readonly msg?: Msg };

@@ -11,17 +11,11 @@ export interface RetryingTransportOptions extends Omit<NatsTransportOptions, "on
 }
 
 export interface ConnectRetryOptions {
-  /** Milliseconds after which no new round over all brokers starts; 0 means one round. */
+  /** How long to keep retrying, in milliseconds. After that, no new pass over all brokers starts. 0 means a single pass. */
   readonly waitMs: number;
-  /**
-   * Gets a warning after each failed round, some seconds apart. Later it gets the broker's notices, as long
-   * as the connection exists.
-   */
+  /** Receives a warning each time all brokers have failed to respond, which is every few seconds. After connecting, the logger also receives the broker's notices. */
   readonly logger: { warn(message: string, fields: Readonly<Record<string, unknown>>): void };
-  /**
-   * Called when the broker later denies something in `needs`, so that the process can't work any more. May be
-   * called several times.
-   */
+  /** Called if the broker later denies a permission that is listed in `needs`, so that the process can't work any more. May be called several times. */
   readonly denied?: (error: BrokerDeniedError) => void;
 }
 
@@ -47,28 +41,27 @@ export async function connectWithRetry(
   const monitoredOptions = { ...options, onNotice: monitor.onNotice };
   for (;;) {
     try {
-      // The last round keeps its full time limit, because the same limit applies to all later attempts to
-      // reconnect.
+      // The last attempt keeps the full connect timeout, even beyond the deadline, because the same timeout applies to all later reconnects.
       const transport = await NatsTransport.connect(monitoredOptions, dependencies);
       await monitor.probe(transport);
       monitor.denied = denied;
       return transport;
     } catch (error) {
       if (!(error instanceof BrokerUnreachableError)) throw error;
-      const leftMs = Math.round(deadline - clock.now());
-      if (leftMs <= 0) throw new BrokerUnreachableError(servers, waitMs, { cause: error.cause });
+      const remainingMs = Math.round(deadline - clock.now());
+      if (remainingMs <= 0) throw new BrokerUnreachableError(servers, waitMs, { cause: error.cause });
       logger.warn("no broker answers yet", {
         servers: servers.map(hideCredentials),
-        leftMs,
+        leftMs: remainingMs,
         reason: messageOf(error.cause),
       });
     }
   }
 }
 
-/** Separates denials that stop the process from working from harmless ones. */
+/** Monitors the broker's permission denials, and separates those that stop the process from working from harmless ones. */
 class PermissionMonitor {
-  /** Called when a needed permission is denied later. It is not set during the first check. */
+  /** Called when the broker denies a needed permission after startup. Unset during the initial permission probe. */
   denied: ((error: BrokerDeniedError) => void) | undefined;
   #denialsDuringProbe: BrokerDeniedError[] | undefined;
 
@@ -100,15 +93,15 @@ class PermissionMonitor {
     for (const subject of this.needs.probes) transport.publish(subject, EMPTY_BYTES);
     // If the connection breaks meanwhile, the library reconnects, and missing permissions are reported later.
     await transport.flush().catch(() => undefined);
-    const missing = this.#denialsDuringProbe;
+    const denials = this.#denialsDuringProbe;
     this.#denialsDuringProbe = undefined;
-    const [first] = missing;
-    if (first === undefined) return;
+    const [firstDenial] = denials;
+    if (firstDenial === undefined) return;
     await transport[Symbol.asyncDispose]();
-    const sameOperation = missing.filter(({ operation }) => operation === first.operation);
+    const denialsOfSameOperation = denials.filter(({ operation }) => operation === firstDenial.operation);
     throw new BrokerDeniedError(
-      first.operation,
-      sameOperation.flatMap(({ subjects }) => subjects),
+      firstDenial.operation,
+      denialsOfSameOperation.flatMap(({ subjects }) => subjects),
     );
   }
 }
@@ -117,30 +110,24 @@ class PermissionMonitor {
 export interface BrokerNeeds {
   /** The subjects to which the process publishes. They must not match a subject that a client can choose. */
   readonly publish: readonly string[];
-  /** Each subject as the process subscribes to it, or a wider pattern. */
+  /** The subjects to which the process subscribes, each either exactly or as a wider pattern. */
   readonly subscribe: readonly string[];
-  /** Subjects without subscribers. An empty message to them shows at once if publishing is allowed. */
+  /** Subjects without subscribers, for testing permissions. Publishing an empty message to them shows at once whether the broker allows publishing. */
   readonly probes: readonly string[];
 }
 
-/**
- * Matches the subscription for responses. After the credentials were renewed, it may be that of another user
- * than `needs` names.
- */
-const OWN_INBOX = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
+/** Matches the subject of the process's inbox subscription, for any user. After the credentials were renewed, the inbox may belong to a different user than the one in `needs`. */
+const OWN_INBOX_SUBSCRIPTION = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;
 
-/**
- * True if the process can't work without the denied permission. Other denials must not stop it: a requester
- * chooses the reply subject, and could name one where this process may not publish.
- */
+/** True if the process can't work without the denied permission. Other denials must not stop the process: a requester chooses the reply subject, and could choose a subject to which this process may not publish. */
 export function isNeeded({ operation, subject }: Denial, needs: BrokerNeeds): boolean {
-  const covers = (patterns: readonly string[]): boolean =>
+  const matchesSubject = (patterns: readonly string[]): boolean =>
     patterns.some((pattern) => pattern === subject || subjectMatches(pattern, subject));
   return (
-    (operation !== "subscription" && (covers(needs.publish) || needs.probes.includes(subject))) ||
-    (operation !== "publish" && covers(needs.subscribe)) ||
-    (operation === "subscription" && OWN_INBOX.test(subject))
+    (operation !== "subscription" && (matchesSubject(needs.publish) || needs.probes.includes(subject))) ||
+    (operation !== "publish" && matchesSubject(needs.subscribe)) ||
+    (operation === "subscription" && OWN_INBOX_SUBSCRIPTION.test(subject))
   );
 }

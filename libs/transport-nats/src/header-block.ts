@@ -7,31 +7,26 @@ export const HEADERS_MAX = 128;
 export interface HeaderBlock {
   /** The broker's status code, such as 503 for "no responders"; 0 if there is none. */
   readonly status: number;
-  /** The first value of each name. We never send a header twice. */
+  /** The headers, with only the first value of each name. Quorate never sends a header twice. */
   readonly headers: Headers;
 }
 
-const FIRST_LINE = /^NATS\/1\.0 +(\d{3})(?: |$)/;
+const STATUS_LINE = /^NATS\/1\.0 +(\d{3})(?: |$)/;
 
-/**
- * Parses the headers of a received message. Never throws, and takes linear time, because any client can send
- * any headers and the broker doesn't check them. The library's own parser throws on names that aren't ASCII.
- * It also compares each name with all before it, which takes minutes for the 200,000 headers that fit into a
- * message.
- */
+/** Parses the headers of a received message. Never throws, and takes linear time, because any client can send any headers and the broker doesn't check them. The library's own parser throws on names that aren't ASCII. That parser also compares each name with all earlier names, which takes minutes for the 200,000 headers that fit into a message. */
 export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   const text = Buffer.from(block.buffer, block.byteOffset, block.byteLength).toString("utf8");
-  const firstEnd = lineEnd(text, 0);
-  const status = Number(FIRST_LINE.exec(text.slice(0, firstEnd))?.[1] ?? 0);
+  const firstLineEnd = lineEnd(text, 0);
+  const status = Number(STATUS_LINE.exec(text.slice(0, firstLineEnd))?.[1] ?? 0);
   const values = new Map<string, string>();
   let lineCount = 0;
-  for (let offset = firstEnd + 2; offset < text.length && lineCount < HEADERS_MAX; lineCount += 1) {
+  for (let offset = firstLineEnd + 2; offset < text.length && lineCount < HEADERS_MAX; lineCount += 1) {
     const end = lineEnd(text, offset);
     const line = text.slice(offset, end);
-    const colon = line.indexOf(":");
-    if (colon > 0) {
-      const name = line.slice(0, colon);
-      if (!values.has(name)) values.set(name, line.slice(colon + 1).trim());
+    const colonIndex = line.indexOf(":");
+    if (colonIndex > 0) {
+      const name = line.slice(0, colonIndex);
+      if (!values.has(name)) values.set(name, line.slice(colonIndex + 1).trim());
     }
     offset = end + 2;
   }

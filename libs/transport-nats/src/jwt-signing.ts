@@ -8,7 +8,7 @@ interface KeyPair {
   sign(data: Uint8Array): Uint8Array;
 }
 
-/** The `nats` package has no types for these functions. */
+/** The types of the nkey functions, which the `nats` package doesn't declare. */
 type Nkeys = Record<`create${NkeyKind}`, () => KeyPair> & { fromSeed(seed: Uint8Array): KeyPair };
 
 /** The claims of a JWT of NATS, without its issuer. */

@@ -1,16 +1,14 @@
 import type { Clock, Timer } from "@quorate/base";
 
 export interface LameDuckOptions {
-  /** Work of the owner that still needs the old connection, such as a leadership transfer. */
+  /** Finishes any work that still needs the old connection, such as a leadership transfer, before the client moves to another broker. */
   readonly beforeMove: () => Promise<void>;
   /** The maximum time for `beforeMove` and the flush together, in milliseconds. */
   readonly withinMs: number;
 }
 
 /**
- * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would close the
- * connections itself, one by one, but without time for last messages. The client library only reports the
- * mode. Such a broker accepts no new connections, so the library reconnects to another one.
+ * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would eventually close the connections itself, but without leaving time for last messages, and the `nats` library only reports the mode. A lame-duck broker accepts no new connections, so the library reconnects to another broker.
  *
  * @param broker `flush` sends pending messages; `leave` closes the connection, after which the library
  *   reconnects.
@@ -25,10 +23,10 @@ export async function leaveLameDuck(
     timer = clock.setTimer(withinMs, resolve);
   });
   // An error here means that the broker is already gone.
-  const prepared = beforeMove()
+  const pendingWorkDone = beforeMove()
     .then(() => broker.flush())
     .catch(() => undefined);
-  await Promise.race([prepared, timeout]);
+  await Promise.race([pendingWorkDone, timeout]);
   timer?.cancel();
   broker.leave();
 }

@@ -15,17 +15,11 @@ import {
   type NatsTransportOptions,
 } from "./options";
 
-/**
- * This many refused logins are no reason to slow down or to warn. A broker that reloads refuses everybody,
- * and two secrets may be tried.
- */
+/** Up to this many refused logins cause neither a backoff nor a warning. A broker refuses all logins while it reloads, and during a rotation both the old and the new secret may be tried. */
 const TOLERATED_REFUSALS = 3;
-/** The shortest time between attempts after more refusals than that. The broker logs each refusal. */
-const REFUSED_WAIT_MS = 500;
-/**
- * The shortest time between two checks of the credential files or of the brokers' handshake order, apart from
- * the attempts themselves.
- */
+/** The minimum delay between login attempts once `TOLERATED_REFUSALS` is exceeded, because the broker logs each refusal. */
+const RETRY_AFTER_REFUSAL_MS = 500;
+/** The minimum interval between extra checks of the credential files, or of whether the brokers expect the TLS handshake first. Login attempts themselves are not limited by it. */
 const RECHECK_INTERVAL_MS = 1000;
 
 /**
@@ -33,12 +27,12 @@ const RECHECK_INTERVAL_MS = 1000;
  * connection's owner why logins fail.
  */
 export class LoginAttempts {
-  /** Called during each login, once the user is chosen. The library hasn't repeated its subscriptions yet. */
+  /** Called during each login, once the credentials are chosen and before the library resubscribes. */
   onAttempt: () => void = () => {};
-  #refusals = 0;
+  #refusedLoginCount = 0;
   #lastReportedReason: string | undefined;
   #lastRecheckAt = -Infinity;
-  #orderDetection: AbortController | undefined;
+  #handshakeOrderDetection: AbortController | undefined;
   /** The TLS options that were given to the library, which reads them again for each attempt. */
   #tlsOptions: { servername?: string } | undefined;
   #inboxPrefix: string | undefined;
@@ -51,16 +45,16 @@ export class LoginAttempts {
 
   get connectionOptions(): ConnectionOptions {
     const authenticator: Authenticator = (nonce) => {
-      const proof = this.options.authenticator?.(nonce);
-      // Other connections may share the file, and offer another secret next.
+      const loginFields = this.options.authenticator?.(nonce);
+      // Remember this attempt's inbox prefix now. Other connections may share the credentials file, and switch it to another secret.
       this.#inboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
       return this.options.onUnresponsive === undefined
-        ? proof
-        : Object.assign({ [CHOOSES_BROKER]: true }, proof);
+        ? loginFields
+        : Object.assign({ [CHOOSES_BROKER]: true }, loginFields);
     };
     const reconnectDelayHandler = (): number => {
-      const minDelayMs = this.#refusals > TOLERATED_REFUSALS ? REFUSED_WAIT_MS : 0;
+      const minDelayMs = this.#refusedLoginCount > TOLERATED_REFUSALS ? RETRY_AFTER_REFUSAL_MS : 0;
       return Math.round(Math.max(minDelayMs, reconnectWaitMsOf(this.options)) * (1 + Math.random()));
     };
     const options = connectionOptions(this.options);
@@ -69,7 +63,7 @@ export class LoginAttempts {
     return { ...options, authenticator, reconnectDelayHandler };
   }
 
-  /** The inbox prefix of the last attempt's user. */
+  /** The inbox prefix that belongs to the user of the latest login attempt. */
   get inboxPrefix(): string {
     return this.#inboxPrefix ?? this.#offeredInboxPrefix;
   }
@@ -86,10 +80,10 @@ export class LoginAttempts {
   }
 
   succeeded(): void {
-    delete this.#tlsOptions?.servername; // it was the name of the first broker
+    delete this.#tlsOptions?.servername; // the server name applied only to the first broker
     this.options.credentialsFile?.accept();
     this.options.tls?.accept();
-    this.#refusals = 0;
+    this.#refusedLoginCount = 0;
     this.#lastReportedReason = undefined;
     this.cancelOrderDetection();
   }
@@ -104,20 +98,20 @@ export class LoginAttempts {
     if (
       type === DebugEvents.Reconnecting &&
       tls !== undefined &&
-      this.#orderDetection === undefined &&
+      this.#handshakeOrderDetection === undefined &&
       this.#tryStartRecheck()
     ) {
-      this.#report(tls.problem);
+      this.#reportLoginFailure(tls.problem);
       void this.#detectHandshakeOrder(true);
     }
     if (type !== Events.Error || data !== ErrorCode.AuthorizationViolation) return false;
-    this.#refusals += 1;
-    if (this.#refusals > TOLERATED_REFUSALS)
-      this.#report(tls?.problem ?? credentialsFile?.whyRefused() ?? "the broker refuses the user");
+    this.#refusedLoginCount += 1;
+    if (this.#refusedLoginCount > TOLERATED_REFUSALS)
+      this.#reportLoginFailure(tls?.problem ?? credentialsFile?.whyRefused() ?? "the broker refuses the user");
     return true;
   }
 
-  /** True if the file has a secret that wasn't tried yet. */
+  /** True if the credentials file has a secret that wasn't tried yet. */
   hasNewSecret(): boolean {
     return this.#tryStartRecheck() && this.options.credentialsFile?.refresh() === true;
   }
@@ -132,21 +126,21 @@ export class LoginAttempts {
   }
 
   cancelOrderDetection(): void {
-    this.#orderDetection?.abort();
-    this.#orderDetection = undefined;
+    this.#handshakeOrderDetection?.abort();
+    this.#handshakeOrderDetection = undefined;
   }
 
   async #detectHandshakeOrder(isReconnect: boolean): Promise<boolean> {
     const { tls } = this.options;
     if (tls === undefined) return false;
-    const detection = (this.#orderDetection = new AbortController());
-    const isWrong = await tls.detectHandshakeOrder(
+    const detection = (this.#handshakeOrderDetection = new AbortController());
+    const isOrderWrong = await tls.detectHandshakeOrder(
       connectTimeoutMsOf(this.options),
       detection.signal,
       isReconnect,
     );
-    if (this.#orderDetection === detection) this.cancelOrderDetection();
-    return isWrong;
+    if (this.#handshakeOrderDetection === detection) this.cancelOrderDetection();
+    return isOrderWrong;
   }
 
   #tryStartRecheck(): boolean {
@@ -156,7 +150,7 @@ export class LoginAttempts {
     return true;
   }
 
-  #report(reason: string | undefined): void {
+  #reportLoginFailure(reason: string | undefined): void {
     if (reason === undefined || reason === this.#lastReportedReason) return;
     this.#lastReportedReason = reason;
     this.options.onNotice?.({ kind: "login-failed", reason });

@@ -24,8 +24,8 @@ import type { NatsTransportOptions } from "./options";
 import { explainFailedReconnects } from "./refused-connections";
 import { reportStatus } from "./status-events";
 
-/** The payload size from which a copy costs more than a separate write to the socket. */
-const LARGE_BYTES = 64 * 1024;
+/** From this payload size on, copying the payload costs more than writing it to the socket separately. */
+const LARGE_PAYLOAD_BYTES = 64 * 1024;
 
 export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onUnresponsive"> {
   readonly logins: LoginAttempts;
@@ -43,10 +43,8 @@ export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses
 /**
  * Implements {@link BrokerLink} with the `nats` package.
  *
- * - Nothing is given to the library while it is disconnected: it would keep some of it and send it after
- *   reconnecting. Unsent messages are discarded when the connection breaks.
- * - It uses callbacks only, no iterators. An exception in a handler must not pass through the library: its
- *   reader would stop for good while the connection seems to work. So such an exception ends the process.
+ * - No message is passed to the library while it is disconnected, because the library would buffer some messages and send them after reconnecting. Unsent messages are discarded when the connection breaks.
+ * - The class uses only callbacks, no iterators. An exception in a handler must not propagate into the library: the library's reader would stop permanently while the connection seems to work. So such an exception ends the process.
  */
 export class NatsLink implements BrokerLink {
   inbox: string;
@@ -54,9 +52,9 @@ export class NatsLink implements BrokerLink {
   readonly #internals: ClientInternals;
   readonly #clock: Clock;
   #status: TransportStatus;
-  #statusChanged: (status: TransportStatus) => void = () => {};
+  #onStatusChanged: (status: TransportStatus) => void = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
-  #closing: Promise<void> | undefined;
+  #closePromise: Promise<void> | undefined;
   #isLeavingBroker = false;
 
   constructor(
@@ -69,13 +67,13 @@ export class NatsLink implements BrokerLink {
     this.#connection = connection;
     this.#internals = internals;
     const { logins } = options;
-    const name = createInbox().replace(/^.*\./, options.inboxTag ?? "");
-    this.inbox = `${logins.inboxPrefix}.${name}`;
+    const inboxName = createInbox().replace(/^.*\./, options.inboxTag ?? "");
+    this.inbox = `${logins.inboxPrefix}.${inboxName}`;
     logins.onAttempt = () => {
-      const inbox = `${logins.inboxPrefix}.${name}`;
+      const inbox = `${logins.inboxPrefix}.${inboxName}`;
       if (inbox === this.inbox || this.#isUnusable) return;
       this.inbox = inbox;
-      this.#statusChanged("disconnected");
+      this.#onStatusChanged("disconnected");
     };
     this.#reportServerInfo();
     this.#status = internals.connected ? "connected" : "disconnected";
@@ -84,7 +82,7 @@ export class NatsLink implements BrokerLink {
       if (notice.kind === "lame-duck") this.#leaveLameDuckBroker();
       if (notice.kind !== "permission-denied") return;
       if (options.endsDeniedRequests) this.#onRespondersLost(new Set([notice.subject]));
-      // A JWT has its permissions in it, so the new one may allow more.
+      // A user's permissions are part of the JWT. So if the credentials file has a new JWT, reconnect with it, because it may allow more.
       if (logins.hasNewSecret()) internals.destroySocket();
     };
     options.onAddresses?.(internals.servers);
@@ -102,15 +100,15 @@ export class NatsLink implements BrokerLink {
     explainFailedReconnects(internals, options.tls, clock, (error) =>
       onNotice({ kind: "broker-error", error }),
     );
-    const pinged: PingedConnection = {
+    const pingedConnection: PingedConnection = {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
       receivedBytes: () => internals.receivedBytes,
       onStale: options.onUnresponsive ?? (() => internals.closeStaleConnection()),
     };
-    options.pings.add(pinged);
+    options.pings.add(pingedConnection);
     void connection.closed().then(() => {
-      options.pings.remove(pinged);
+      options.pings.remove(pingedConnection);
       logins.cancelOrderDetection();
       this.#setStatus("closed");
     });
@@ -120,7 +118,7 @@ export class NatsLink implements BrokerLink {
     return this.#status === "connected" && this.#internals.connected;
   }
 
-  /** Brokers of one cluster may have different limits, and a client may move between them. */
+  /** The current broker's `max_payload`. It is read each time, because brokers of one cluster may have different limits, and a client may move between them. */
   get messageBytesMax(): number {
     return this.#connection.info?.max_payload ?? 0;
   }
@@ -138,7 +136,7 @@ export class NatsLink implements BrokerLink {
     onRespondersLost: (subjects: ReadonlySet<string>) => void,
   ): void {
     this.#onRespondersLost = onRespondersLost;
-    this.#statusChanged = statusChanged;
+    this.#onStatusChanged = statusChanged;
   }
 
   send(
@@ -154,16 +152,14 @@ export class NatsLink implements BrokerLink {
         ...(reply === undefined ? {} : { reply }),
         ...(headers === undefined ? {} : { headers: toNatsHeaders(headers) }),
       };
-      // The library keeps a reference to the payload until it flushes at the end of the turn. So small
-      // payloads are copied (into a pooled buffer), and a large one is flushed at once, which copies it
-      // anyway.
-      const isLarge = payload.length >= LARGE_BYTES;
+      // The library keeps a reference to the payload until it flushes at the end of the event loop turn, but the caller may reuse the buffer. So a small payload is copied into a pooled buffer. A large payload is flushed at once, which copies it anyway.
+      const isLarge = payload.length >= LARGE_PAYLOAD_BYTES;
       this.#connection.publish(subject, isLarge ? payload : Buffer.from(payload), options);
       if (isLarge) this.#internals.flushNow();
       return true;
     } catch (error) {
       // Publishing while the connection is closing is expected and needs no notice.
-      if (this.#closing === undefined) this.options.onNotice({ kind: "not-publishable", subject, error });
+      if (this.#closePromise === undefined) this.options.onNotice({ kind: "not-publishable", subject, error });
       return false;
     }
   }
@@ -195,10 +191,10 @@ export class NatsLink implements BrokerLink {
     if (this.#isUnusable) throw new TransportClosedError(`serve ${name}`);
     const service = await this.#connection.services.add({ name, version, description, queue, metadata });
     guardDiscovery(service, ({ reply = "", subject }) => acceptsReply?.(reply, subject) !== false);
-    for (const { name: endpoint, subject, metadata: details = {}, receive } of endpoints) {
+    for (const { name: endpoint, subject, metadata: endpointMetadata = {}, receive } of endpoints) {
       service.addEndpoint(endpoint, {
         subject,
-        metadata: details,
+        metadata: endpointMetadata,
         handler: (error, message) => {
           if (error === null) deliver(message, receive);
         },
@@ -210,7 +206,7 @@ export class NatsLink implements BrokerLink {
         handle();
         endpointStatsOf(service, endpoint)?.countLatency(startedAt);
       },
-      countError: (endpoint, why) => endpointStatsOf(service, endpoint)?.countError(new Error(why)),
+      countError: (endpoint, reason) => endpointStatsOf(service, endpoint)?.countError(new Error(reason)),
       stop: async () => void (await service.stop()),
     };
   }
@@ -226,12 +222,12 @@ export class NatsLink implements BrokerLink {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#drain();
-    return this.#closing;
+    this.#closePromise ??= this.#drain();
+    return this.#closePromise;
   }
 
   get #isUnusable(): boolean {
-    return this.#closing !== undefined || this.#status === "closed";
+    return this.#closePromise !== undefined || this.#status === "closed";
   }
 
   /**
@@ -249,7 +245,7 @@ export class NatsLink implements BrokerLink {
         // The broker may have closed the connection meanwhile, and the library may have reconnected
         // elsewhere.
         const isStillConnected = this.connected && this.#connection.getServer() === lameDuckServer;
-        if (isStillConnected && this.#closing === undefined) this.#internals.destroySocket();
+        if (isStillConnected && this.#closePromise === undefined) this.#internals.destroySocket();
       },
     };
     void leaveLameDuck(this.options.lameDuck, broker, { clock: this.#clock });
@@ -267,7 +263,7 @@ export class NatsLink implements BrokerLink {
       timer?.cancel();
     }
     const closed = this.#connection.close(); // harmless if the drain has already closed it
-    // The library would wait for a broker that is paused, and nothing else ends such a connection.
+    // With `onUnresponsive`, failed pings don't close the connection. So the socket is destroyed here, or the library would wait forever for a paused broker.
     if (this.options.onUnresponsive !== undefined) this.#internals.destroySocket();
     await closed;
     this.#setStatus("closed");
@@ -281,12 +277,12 @@ export class NatsLink implements BrokerLink {
   readonly #setStatus = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
     if (status === "connected") {
-      if (this.#closing !== undefined) return; // listeners could no longer subscribe
+      if (this.#closePromise !== undefined) return; // don't report "connected" while closing, because listeners could no longer subscribe
       this.options.logins.succeeded();
       this.#reportServerInfo();
     }
     this.#status = status;
-    this.#statusChanged(status);
+    this.#onStatusChanged(status);
   };
 }
 

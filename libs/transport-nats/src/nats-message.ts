@@ -11,7 +11,7 @@ const NO_RESPONDERS_STATUS = 503;
  * responses need only the payload.
  */
 export class NatsMessage implements LinkMessage {
-  #block: HeaderBlock | undefined;
+  #headerBlock: HeaderBlock | undefined;
 
   constructor(private readonly message: Msg) {}
 
@@ -29,24 +29,21 @@ export class NatsMessage implements LinkMessage {
   }
 
   get headers(): Headers | undefined {
-    return this.#readBlock()?.headers;
+    return this.#readHeaderBlock()?.headers;
   }
 
   get noResponders(): boolean {
-    return this.#readBlock()?.status === NO_RESPONDERS_STATUS;
+    return this.#readHeaderBlock()?.status === NO_RESPONDERS_STATUS;
   }
 
-  #readBlock(): HeaderBlock | undefined {
-    if (this.#block !== undefined) return this.#block;
+  #readHeaderBlock(): HeaderBlock | undefined {
+    if (this.#headerBlock !== undefined) return this.#headerBlock;
     const bytes = rawHeaderBlock(this.message);
-    return bytes === undefined ? undefined : (this.#block = readHeaderBlock(bytes));
+    return bytes === undefined ? undefined : (this.#headerBlock = readHeaderBlock(bytes));
   }
 }
 
-/**
- * Converts headers to those of the `nats` package. They encode themselves, so connections of that package's
- * successor accept them too.
- */
+/** Converts headers to the header object of the `nats` package. That object encodes itself, so connections of the newer NATS client packages accept it too. */
 export function toNatsHeaders(headers: Headers): MsgHdrs {
   const result = newHeaders();
   for (const [name, value] of Object.entries(headers)) result.set(name, value);

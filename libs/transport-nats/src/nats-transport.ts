@@ -19,17 +19,16 @@ import { NoResponseError, toTlsError, withTlsHint, type BrokerTlsError } from ".
 
 export interface NatsTransportDependencies {
   readonly clock: Clock;
-  /** Carries some of the messages without the broker. */
+  /** Provides direct connections between processes, over which some messages bypass the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
-  /** Shared with other connections to the same broker. Default: this connection pings by itself. */
+  /** A pinger that is shared with other connections to the same broker. By default the connection gets its own. */
   readonly pings?: BrokerPings | undefined;
 }
 
 /** {@link Transport} on a NATS broker. */
 export const NatsTransport = {
   /**
-   * Connects to one of the brokers. Tries all of them until `connectTimeoutMs` is over. Later the transport
-   * reconnects by itself, without end.
+   * Connects to one of the brokers, trying all of them until `connectTimeoutMs` has passed. Afterwards the transport reconnects automatically and indefinitely.
    *
    * @throws {BrokerUnreachableError} No broker answered in time.
    * @throws {BrokerRefusedError} Brokers refused the login twice.
@@ -95,7 +94,7 @@ function describeBroker(connection: NatsConnection): ReturnType<NonNullable<Tran
 }
 
 /**
- * Connects and logs in, for a connection that needs no transport.
+ * Connects to a broker and logs in. Returns the plain NATS connection, without a `Transport` around it.
  *
  * @throws As `NatsTransport.connect` does.
  */
@@ -103,37 +102,37 @@ export async function dial(
   options: NatsTransportOptions,
   clock: Clock,
 ): Promise<{ readonly connection: NatsConnection; readonly logins: LoginAttempts }> {
-  const withinMs = connectTimeoutMsOf(options);
-  const firstDeadline = clock.now() + withinMs;
-  // The time starts again when the brokers turn out to have `handshake_first`.
+  const connectTimeoutMs = connectTimeoutMsOf(options);
+  const firstDeadline = clock.now() + connectTimeoutMs;
+  // The deadline is extended if the brokers turn out to expect the TLS handshake first (`handshake_first`).
   let deadline = firstDeadline;
   let cause: unknown = new NoResponseError("no answer");
   let tlsError: BrokerTlsError | undefined;
   let wasRefused = false;
   for (;;) {
-    const leftMs = deadline - clock.now();
-    if (leftMs <= 0) {
+    const remainingMs = deadline - clock.now();
+    if (remainingMs <= 0) {
       const knownCause =
         tlsError ?? (options.first === undefined ? await findRefusal(options.servers) : undefined);
-      throw new BrokerUnreachableError(options.servers, withinMs, {
+      throw new BrokerUnreachableError(options.servers, connectTimeoutMs, {
         cause: knownCause ?? withTlsHint(cause, options.tls !== undefined),
       });
     }
     const logins = new LoginAttempts(options, clock);
     const connecting = connect(logins.connectionOptions);
-    const orderCheck = logins.hasWrongHandshakeOrder().then((isWrong) => {
-      if (!isWrong) return connecting;
-      deadline = Math.min(clock.now(), firstDeadline) + withinMs;
+    const handshakeOrderCheck = logins.hasWrongHandshakeOrder().then((isOrderWrong) => {
+      if (!isOrderWrong) return connecting;
+      deadline = Math.min(clock.now(), firstDeadline) + connectTimeoutMs;
       throw new NoResponseError();
     });
     try {
-      const connection = await withTimeLimit(leftMs, Promise.race([connecting, orderCheck]), clock);
+      const connection = await withTimeLimit(remainingMs, Promise.race([connecting, handshakeOrderCheck]), clock);
       logins.succeeded();
       return { connection, logins };
     } catch (error) {
       logins.cancelOrderDetection();
       if (error instanceof NatsError && error.isAuthError()) {
-        // While nats-server reads a changed configuration, it refuses correct logins, too.
+        // A single refusal is retried, because nats-server refuses even correct logins while it reloads its configuration.
         if (wasRefused)
           throw new BrokerRefusedError(options.servers, {
             cause: error,
@@ -142,7 +141,7 @@ export async function dial(
         wasRefused = true;
       }
       cause = error;
-      if (options.first !== undefined) deadline = 0; // its owner decides when to try again
+      if (options.first !== undefined) deadline = 0; // the caller chose this broker, and decides when to try again
       tlsError ??= toTlsError(error);
       void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});
     }
@@ -150,10 +149,7 @@ export async function dial(
   }
 }
 
-/**
- * Asks the brokers whether they refuse connections. During a first connect, the library reports a timeout
- * instead of a broker's refusal.
- */
+/** Asks the brokers whether they refuse connections, and returns the first refusal. This is needed because during the first connect the library reports a timeout instead of a broker's refusal. */
 async function findRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
   const text = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
   return text === undefined ? undefined : new BrokerClosedError(text);

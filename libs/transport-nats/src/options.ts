@@ -14,34 +14,31 @@ export interface CredentialsFile {
   refresh(): boolean;
   /** Records that the last login has succeeded. */
   accept(): void;
-  /** Turns the inbox prefix of the file's first user into that of the user who has logged in last. */
-  inboxPrefix(first: string): string;
+  /** Adapts an inbox prefix to rotated credentials. Takes the prefix of the user that the file contained at first, and returns the prefix of the user of the latest login. */
+  inboxPrefix(initialPrefix: string): string;
   whyRefused(): string;
 }
 
-/** A broker that was given, or that another one has announced. */
+/** The address of a broker that was configured, or that another broker has announced. */
 export interface BrokerAddress {
-  /** As it was given or announced. */
+  /** The URL exactly as it was configured or announced. */
   readonly url: string;
-  /** `host:port` */
+  /** The address as `host:port`. */
   readonly address: string;
-  /** The name that its certificate must have, if the address has none. */
+  /** The host name that the broker's certificate must have, if the address is an IP address. */
   readonly tlsName: string;
-  /**
-   * Set if the broker's INFO has just been read. The connection then needn't probe the brokers for
-   * `handshake_first`.
-   */
+  /** Whether the broker expects the TLS handshake before its INFO (`handshake_first`). Set only if the broker's INFO has just been read, so that the connection needn't probe for it. */
   readonly isHandshakeFirst?: boolean;
 }
 
 export interface NatsTransportOptions extends TransportCoreOptions {
-  /** `host:port` or `nats://host:port`. One is chosen at random; the others are tried if it fails. */
+  /** The brokers' addresses, as `host:port` or `nats://host:port`. One broker is chosen at random, and the others are tried if it fails. */
   readonly servers: readonly string[];
-  /** `connect` tries only this broker. Later reconnects try all. */
+  /** If set, the initial `connect` tries only this broker. Later reconnects try all brokers. */
   readonly first?: BrokerAddress | undefined;
-  /** Never tries the other brokers that a broker names. Default: false. */
+  /** If true, brokers that the NATS cluster announces are never tried. Default: false. */
   readonly onlyGivenServers?: boolean;
-  /** Shown in the broker's monitoring. */
+  /** The connection's name, which the broker's monitoring shows. */
   readonly name: string;
   readonly user?: string;
   readonly pass?: string;
@@ -55,11 +52,11 @@ export interface NatsTransportOptions extends TransportCoreOptions {
    * The prefix of the private reply subjects. The user needs permission for `<prefix>.>`. Default `_INBOX`.
    */
   readonly inboxPrefix?: string;
-  /** The beginning of the inbox's name, which follows the prefix. Default: none. */
+  /** A tag that is put before the random id in the inbox subject, after the inbox prefix. Default: none. */
   readonly inboxTag?: string;
   /** Milliseconds between pings to the broker. Default 500. */
   readonly pingIntervalMs?: number;
-  /** The number of unanswered pings after which the connection is closed, at the next ping. Default 2. */
+  /** After this many unanswered pings, the connection is closed when the next ping is due. Default 2. */
   readonly pingOutMax?: number;
   /**
    * Milliseconds between attempts to reconnect, plus a random time of up to the same length. Attempts never
@@ -70,31 +67,25 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly connectTimeoutMs?: number;
   /** The maximum time for unfinished work when closing, in milliseconds. Default 1000. */
   readonly drainTimeoutMs?: number;
-  /**
-   * Called when the broker enters lame-duck mode and there is another one. The old connection still works
-   * until this ends. Default: does nothing.
-   */
+  /** Called when the broker enters lame-duck mode and another broker is available. The old connection is kept until the returned promise settles. Default: does nothing. */
   readonly beforeMove?: () => Promise<void>;
   /** The maximum time for `beforeMove` and for sending pending messages, in milliseconds. Default 1000. */
   readonly moveWithinMs?: number;
-  /** Gets the brokers that the connection knows, at first and after each announcement. Must not throw. */
+  /** Called with all brokers that the connection knows: once after connecting, and again whenever a broker announces changes. Must not throw. */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
-  /**
-   * Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker
-   * itself, so a member without a quorum doesn't disconnect it either.
-   */
+  /** Called instead of closing the connection when pings stay unanswered. With this option the client declares that it chooses its broker itself. So a member that has lost its quorum doesn't disconnect the client either. */
   readonly onUnresponsive?: (() => void) | undefined;
-  /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
+  /** Computes `inboxPrefix` from the INFO of the first broker, for a client that can't know the prefix earlier. */
   readonly inboxPrefixFromInfo?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Called with the INFO of each broker, before any message is sent there. Must not throw. */
   readonly onServerInfo?: (info: ServerInfo) => void;
-  /** Called synchronously by the connection. Must not throw. */
+  /** Called synchronously with each {@link TransportNotice}. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;
-  /** A request to a subject that the broker denies ends at once, as "disconnected". Default: it times out. */
+  /** If true, a request to a subject that the broker denies fails at once, as "disconnected". By default such a request times out. */
   readonly endsDeniedRequests?: boolean;
 }
 
-/** The field in the login of a client that chooses its broker itself. A broker ignores it. */
+/** The name of a field in the NATS CONNECT message, by which a client declares that it chooses its broker itself. The broker ignores the field. */
 export const CHOOSES_BROKER = "quorate_chooses_broker";
 
 /** The maximum size of a message's headers, which count towards the broker's limit. */
@@ -116,10 +107,7 @@ export function reconnectWaitMsOf(options: NatsTransportOptions): number {
   return options.reconnectWaitMs ?? 50;
 }
 
-/**
- * Sets every relevant option of the library, because its defaults (2 minutes of silence, 10 attempts) don't
- * fit.
- */
+/** Builds the options for the `nats` library. Every relevant option is set, because the library's defaults (a ping every 2 minutes, 10 reconnect attempts) are unsuitable. */
 export function connectionOptions(options: NatsTransportOptions): ConnectionOptions {
   return {
     servers: options.first === undefined ? [...options.servers] : [options.first.url],
@@ -130,7 +118,7 @@ export function connectionOptions(options: NatsTransportOptions): ConnectionOpti
     ...(options.token === undefined ? {} : { token: options.token }),
     ...(options.tls === undefined ? {} : { tls: options.tls.options }),
     ...(options.inboxPrefix === undefined ? {} : { inboxPrefix: options.inboxPrefix }),
-    pingInterval: NEVER_MS, // see `BrokerPings`
+    pingInterval: NEVER_MS, // disables the library's pings, because `BrokerPings` sends them
     reconnect: true,
     maxReconnectAttempts: -1,
     timeout: connectTimeoutMsOf(options),
@@ -153,11 +141,11 @@ export function checkOptions(options: NatsTransportOptions): void {
 
 /** @throws {TransportConfigurationError} */
 export function checkPayloadLimit(options: NatsTransportOptions, maxPayload: number): void {
-  const needed = neededPayloadBytes(options);
-  if (maxPayload >= needed) return;
+  const neededBytes = neededPayloadBytes(options);
+  if (maxPayload >= neededBytes) return;
   throw new TransportConfigurationError(
-    `Cannot use the broker: it accepts messages of up to ${maxPayload} bytes, but ${needed} are needed. ` +
-      `Set max_payload in its configuration to at least ${needed}${options.fragmentBytes === undefined ? "; its default of 1MB is enough" : ", or lower fragmentBytes"}`,
-    { maxPayload, needed },
+    `Cannot use the broker: it accepts messages of up to ${maxPayload} bytes, but ${neededBytes} are needed. ` +
+      `Set max_payload in its configuration to at least ${neededBytes}${options.fragmentBytes === undefined ? "; its default of 1MB is enough" : ", or lower fragmentBytes"}`,
+    { maxPayload, needed: neededBytes },
   );
 }

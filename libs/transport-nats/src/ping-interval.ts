@@ -1,6 +1,4 @@
-// A broker's INFO doesn't contain its `ping_interval`, and a service can't observe it, because a broker
-// doesn't ping a client that sends something. So this file opens a connection that only answers pings, and
-// measures the time between the first two.
+// Measures a broker's `ping_interval`. The INFO doesn't contain the interval, and a service can't observe it, because a broker doesn't ping a client that sends messages. So this module opens an idle connection that only answers pings, and measures the time between the first two pings.
 import type { Clock, Timer } from "@quorate/base";
 import { Events } from "nats";
 import { internalsOf } from "./client-internals";
@@ -16,13 +14,12 @@ const PING_TOLERANCE_MS = 1000;
 export interface PingInterval {
   /** The broker's name. */
   readonly broker: string;
-  /** `Infinity`: longer than the caller has waited. */
+  /** The measured interval, or `Infinity` if it is longer than the caller was willing to wait. */
   readonly intervalMs: number;
 }
 
 /**
- * Measures the ping interval of the broker at the one address in `options.servers`. It takes up to 3.4 s
- * longer than `intervalMsMax`.
+ * Measures the ping interval of the broker at the one address in `options.servers`. The call takes up to `intervalMsMax` plus 3.4 s (`FIRST_PING_MS` and `PING_TOLERANCE_MS`).
  *
  * @returns `undefined` if the connection has ended too early.
  * @throws As `NatsTransport.connect` does.
@@ -34,18 +31,18 @@ export async function measurePingInterval(
 ): Promise<PingInterval | undefined> {
   const { connection } = await dial({ ...options, onlyGivenServers: true }, clock);
   const internals = internalsOf(connection);
-  const broker = connection.info?.server_name ?? "";
+  const brokerName = connection.info?.server_name ?? "";
   let timer: Timer | undefined;
   try {
     return await new Promise((resolve) => {
-      let firstAt: number | undefined;
+      let firstPingAt: number | undefined;
       timer = clock.setTimer(FIRST_PING_MS + intervalMsMax + PING_TOLERANCE_MS, () =>
-        // Without any ping, the broker hangs, or a proxy answers in its place.
-        resolve(firstAt === undefined ? undefined : { broker, intervalMs: Infinity }),
+        // If no ping has arrived at all, the broker hangs or a proxy answers in its place, so the interval is unknown.
+        resolve(firstPingAt === undefined ? undefined : { broker: brokerName, intervalMs: Infinity }),
       );
       internals.onPing(() => {
-        if (firstAt === undefined) firstAt = clock.now();
-        else resolve({ broker, intervalMs: clock.now() - firstAt });
+        if (firstPingAt === undefined) firstPingAt = clock.now();
+        else resolve({ broker: brokerName, intervalMs: clock.now() - firstPingAt });
       });
       internals.onStatus(({ type }) => {
         if (type === Events.Disconnect) resolve(undefined);

@@ -15,9 +15,7 @@ export interface FirstLineOptions {
    * sent, and a plaintext INFO proves nothing either.
    */
   readonly secureContext?: SecureContext;
-  /**
-   * Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself.
-   */
+  /** If true, skips the INFO and returns the next line. Only a broker that refuses the connection sends a second line unprompted. */
   readonly skipsInfo?: boolean;
   /** Runs after the line was read, before the connection is closed. Must not reject. */
   readonly beforeClose?: (line: string, socket: Socket) => Promise<void>;
@@ -26,7 +24,7 @@ export interface FirstLineOptions {
 /** Returns the first line that a broker sends, which is usually its INFO. */
 export async function readBrokerFirstLine(
   server: string,
-  { timeoutMs, signal, secureContext, skipsInfo = false, beforeClose: beforeLeaving }: FirstLineOptions,
+  { timeoutMs, signal, secureContext, skipsInfo = false, beforeClose }: FirstLineOptions,
 ): Promise<string> {
   const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
   const host = hostname.replace(/^\[|\]$/g, "");
@@ -45,17 +43,17 @@ export async function readBrokerFirstLine(
   signal.addEventListener("abort", giveUp);
   try {
     const firstLine = await new Promise<string>((resolve, reject) => {
-      let received = "";
+      let receivedText = "";
       socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
       socket.setEncoding("utf8").on("data", (text: string) => {
-        received += text;
-        const [line = "", ...laterLines] = received
+        receivedText += text;
+        const [line = "", ...laterLines] = receivedText
           .split("\r\n")
-          .slice(skipsInfo && received.startsWith("INFO ") ? 1 : 0);
-        if (laterLines.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
+          .slice(skipsInfo && receivedText.startsWith("INFO ") ? 1 : 0);
+        if (laterLines.length > 0 || receivedText.length >= LINE_BYTES_MAX) resolve(line);
       });
     });
-    await beforeLeaving?.(firstLine, socket.removeAllListeners("data"));
+    await beforeClose?.(firstLine, socket.removeAllListeners("data"));
     return firstLine;
   } finally {
     timer.cancel();
@@ -64,27 +62,24 @@ export async function readBrokerFirstLine(
   }
 }
 
-/** Returns the text of a line with an error of the broker, and `undefined` for other lines. */
+/** Returns the message of a broker's `-ERR` line, or `undefined` for any other line. */
 export function parseBrokerError(line: string): string | undefined {
   return /^-ERR '(.+)'$/.exec(line)?.[1];
 }
 
-/** Longest wait for a handshake whose result nobody needs. */
-const HANDSHAKE_MS = 1000;
+/** The timeout for a TLS handshake that is completed only to close the connection cleanly. */
+const HANDSHAKE_TIMEOUT_MS = 1000;
 
-/**
- * Completes the TLS handshake that an INFO has demanded, and closes. A broker logs an error for a client that
- * disconnects before it.
- */
+/** Completes the TLS handshake that the broker's INFO has demanded, and then closes the connection. The broker would log an error if the client disconnected before the handshake. */
 export async function closeAfterHandshake(
   socket: Socket,
   secureContext: SecureContext | undefined,
 ): Promise<void> {
-  const encrypted = connectTls(
+  const tlsSocket = connectTls(
     { socket, rejectUnauthorized: false, ...(secureContext && { secureContext }) },
-    () => encrypted.resume().end(),
+    () => tlsSocket.resume().end(),
   );
-  const timer = startTimer(HANDSHAKE_MS, () => encrypted.destroy());
-  await new Promise((resolve) => encrypted.on("error", resolve).on("close", resolve));
+  const timer = startTimer(HANDSHAKE_TIMEOUT_MS, () => tlsSocket.destroy());
+  await new Promise((resolve) => tlsSocket.on("error", resolve).on("close", resolve));
   timer.cancel();
 }

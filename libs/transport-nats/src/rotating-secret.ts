@@ -1,38 +1,34 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@quorate/base";
 
-/**
- * A secret that is read from files which may be rotated. Each attempt to connect reads them again. Nothing
- * watches them: a broker closes a connection whose secret is no longer valid, and closing it earlier would
- * only fail more requests.
- */
+/** A secret that is read from files which may be rotated. Each connection attempt rereads the files. The files aren't watched: a broker itself closes a connection whose secret is no longer valid, and closing it earlier would only fail more requests. */
 export class RotatingSecret<Secret> {
   /** Why the files couldn't be used at the last reading. */
   problem: string | undefined;
-  #newest: Secret;
-  #offered: Secret;
-  #accepted: Secret;
-  /** The attempts since the last success or change. */
-  #attempts = 0;
+  #newestSecret: Secret;
+  #lastOfferedSecret: Secret;
+  #lastAcceptedSecret: Secret;
+  /** The number of login attempts since the last successful login, or since the secret last changed. */
+  #attemptCount = 0;
 
   /** @param read Throws if the files are missing or invalid, as they may be during a renewal. */
   constructor(
-    first: Secret,
+    initialSecret: Secret,
     private readonly read: () => Secret,
   ) {
-    this.#newest = first;
-    this.#offered = first;
-    this.#accepted = first;
+    this.#newestSecret = initialSecret;
+    this.#lastOfferedSecret = initialSecret;
+    this.#lastAcceptedSecret = initialSecret;
   }
 
   /** The last valid content of the files. */
   get newest(): Secret {
-    return this.#newest;
+    return this.#newestSecret;
   }
 
-  /** The secret of the last attempt. */
+  /** The secret that was used in the latest login attempt. */
   get offered(): Secret {
-    return this.#offered;
+    return this.#lastOfferedSecret;
   }
 
   /**
@@ -44,9 +40,9 @@ export class RotatingSecret<Secret> {
     try {
       const secret = this.read();
       this.problem = undefined;
-      if (isDeepStrictEqual(secret, this.#newest)) return false;
-      this.#newest = secret;
-      this.#attempts = 0;
+      if (isDeepStrictEqual(secret, this.#newestSecret)) return false;
+      this.#newestSecret = secret;
+      this.#attemptCount = 0;
       return true;
     } catch (error) {
       this.problem = messageOf(error);
@@ -54,23 +50,19 @@ export class RotatingSecret<Secret> {
     }
   }
 
-  /**
-   * Returns the secret for an attempt: first the newest, then the last accepted one, because the brokers may
-   * not know the newest yet.
-   */
+  /** Returns the secret to use in the next login attempt. The first attempt uses the newest secret. The second uses the last accepted secret, because the brokers may not know the newest secret yet. */
   offer(): Secret {
     this.refresh();
-    // Brokers are tried round-robin. If secrets were too, each broker might always get the one that it
-    // refuses.
-    const takesNewest = this.#attempts < 2 ? this.#attempts === 0 : Math.random() < 0.5;
-    this.#attempts += 1;
-    this.#offered = takesNewest ? this.#newest : this.#accepted;
-    return this.#offered;
+    // From the third attempt on, the choice is random. Brokers are tried round-robin, so with strictly alternating secrets each broker might always get the secret that it refuses.
+    const usesNewestSecret = this.#attemptCount < 2 ? this.#attemptCount === 0 : Math.random() < 0.5;
+    this.#attemptCount += 1;
+    this.#lastOfferedSecret = usesNewestSecret ? this.#newestSecret : this.#lastAcceptedSecret;
+    return this.#lastOfferedSecret;
   }
 
   /** Records that the last attempt has succeeded. */
   accept(): void {
-    this.#accepted = this.#offered;
-    this.#attempts = 0;
+    this.#lastAcceptedSecret = this.#lastOfferedSecret;
+    this.#attemptCount = 0;
   }
 }

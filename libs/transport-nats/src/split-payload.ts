@@ -13,35 +13,32 @@ export interface PayloadParser {
   msgBuf?: PartialPayload | undefined;
 }
 
-/**
- * Makes the parser collect a split payload in a buffer of exactly its size. The library's own buffer doubles
- * repeatedly, is zeroed and copied each time, and needs up to four times the memory in total.
- */
+/** Makes the `nats` parser collect a payload that arrives in several chunks in one buffer of exactly the payload's size. The library's own buffer doubles repeatedly, is zeroed and copied each time, and needs up to four times the memory in total. */
 export function reserveSplitPayloads(parser: PayloadParser): void {
   const parse = parser.parse.bind(parser);
   parser.parse = (chunk) => {
     parse(chunk);
     const { ma, msgBuf } = parser;
-    if (msgBuf !== undefined && ma !== undefined && !(msgBuf instanceof ReservedPayload))
-      parser.msgBuf = new ReservedPayload(ma.size, msgBuf.bytes({ copy: false }));
+    if (msgBuf !== undefined && ma !== undefined && !(msgBuf instanceof PreallocatedPayload))
+      parser.msgBuf = new PreallocatedPayload(ma.size, msgBuf.bytes({ copy: false }));
   };
 }
 
-class ReservedPayload implements PartialPayload {
-  readonly #memory: Uint8Array;
+class PreallocatedPayload implements PartialPayload {
+  readonly #buffer: Uint8Array;
   length = 0;
 
-  constructor(bytes: number, first: Uint8Array) {
-    this.#memory = Buffer.allocUnsafeSlow(bytes);
-    this.write(first);
+  constructor(totalBytes: number, firstChunk: Uint8Array) {
+    this.#buffer = Buffer.allocUnsafeSlow(totalBytes);
+    this.write(firstChunk);
   }
 
   write(part: Uint8Array): void {
-    this.#memory.set(part, this.length);
+    this.#buffer.set(part, this.length);
     this.length += part.length;
   }
 
   bytes(): Uint8Array {
-    return this.#memory;
+    return this.#buffer;
   }
 }

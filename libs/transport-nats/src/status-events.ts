@@ -23,7 +23,7 @@ export function reportStatus(
     case Events.Disconnect:
       return changed("disconnected");
     case Events.Reconnect: {
-      // The event is a few turns old, so the new connection may already be lost. Another event then follows.
+      // The event was raised a few event loop turns ago, so the new connection may already be lost. In that case a disconnect event follows.
       if (!internals.connected) return;
       const maxPayload = connection.info?.max_payload ?? 0;
       if (maxPayload < options.neededPayloadBytes) {
@@ -55,7 +55,7 @@ function errorNotice(event: Status, text: string): TransportNotice {
   };
 }
 
-/** The library's type for this data is loose; server addresses are strings. */
+/** Formats the server address in a status event. The library's type allows other values, but an address is a string. */
 function formatServer(data: Status["data"]): string {
   return typeof data === "string" ? data : JSON.stringify(data);
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, NatsError } from "nats";
 
-/** What Node reports about a certificate that no trusted CA has signed. */
-const UNTRUSTED =
+/** Matches Node's error codes for a certificate that no trusted CA has signed. */
+const UNTRUSTED_CA_ERROR_CODE =
   /^(?:UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT)|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)/;
 
 /** The broker has answered, but TLS has failed. The message says what to do. */
@@ -28,10 +28,7 @@ export class NoResponseError extends Error {
   }
 }
 
-/**
- * Adds likely causes to a timeout or a closed connection. With TLS 1.3 a broker refuses a certificate after
- * the handshake. The library misses that, and waits until its timeout.
- */
+/** Adds likely causes to the error for a timeout or a closed connection. For example, with TLS 1.3 a broker refuses a client certificate only after the handshake. The library misses that refusal, and reports a timeout. */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
@@ -45,10 +42,7 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     : cause;
 }
 
-/**
- * A broker closes a connection on which no handshake arrives. The library reports that as a refusal, but
- * without the system's error code.
- */
+/** Whether the broker closed the connection without responding, as it does when an expected TLS handshake doesn't arrive. The library reports that as "connection refused", but without a system error code. */
 function wasClosedWithoutResponse(cause: unknown): boolean {
   if (!(cause instanceof NatsError) || cause.code !== ErrorCode.ConnectionRefused) return false;
   return cause.chainedError !== undefined && !("code" in cause.chainedError);
@@ -58,7 +52,7 @@ const CLIENT_CERTIFICATE_ADVICE =
   "the broker demands a client certificate of its CA: give --broker-cert-file and --broker-key-file (tls.certFile and tls.keyFile)";
 
 function adviceFor(code: string, message: unknown): string | undefined {
-  if (UNTRUSTED.test(code))
+  if (UNTRUSTED_CA_ERROR_CODE.test(code))
     return "the broker's certificate is not trusted: give its CA as --broker-trusted-ca-file (tls.trustedCaFile)";
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return `the broker's certificate is for another address: use one that it names (${String(message)})`;

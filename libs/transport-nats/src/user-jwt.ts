@@ -9,23 +9,20 @@ interface UserClaims {
 }
 
 /**
- * Returns the subject token of a user's inboxes. A JWT can name one, so that permissions and exports stay the
- * same when the user gets a new key. The name grants nothing: the broker still decides who may subscribe
- * there.
+ * Returns the subject token that identifies a user's inboxes. A JWT can specify the token, in a tag or in its subscribe permissions, so that permissions and exports stay the same when the user gets a new key. Specifying a token grants nothing: the broker still decides who may subscribe there.
  *
- * @param keyToken The token that is derived from the user's key. Without a tag it is kept wherever the
- *   permissions allow it, because exports may name it.
+ * @param keyToken The token that is derived from the user's key. If the JWT has no tag, this token is used wherever the permissions allow it, because account exports may refer to it.
  */
 export function inboxTokenForJwt(jwt: string, keyToken: string): string {
   const { nats } = decodeClaims(jwt);
-  const [tagged] = stringItems(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
-  if (tagged !== undefined) return tagged;
-  const allowed = stringItems(nats?.sub?.allow);
-  const inboxes = allowed.map((subject) => INBOX_PERMISSION.exec(subject)).filter((match) => match !== null);
-  const allowsKey = inboxes.some(([, root = ""]) =>
-    allowed.some((pattern) => subjectMatches(pattern, `${root}.${keyToken}.name.r.0`)),
+  const [tokenFromTag] = stringItems(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
+  if (tokenFromTag !== undefined) return tokenFromTag;
+  const allowedSubjects = stringItems(nats?.sub?.allow);
+  const inboxPermissions = allowedSubjects.map((subject) => INBOX_PERMISSION.exec(subject)).filter((match) => match !== null);
+  const allowsKeyToken = inboxPermissions.some(([, root = ""]) =>
+    allowedSubjects.some((pattern) => subjectMatches(pattern, `${root}.${keyToken}.name.r.0`)),
   );
-  return allowsKey ? keyToken : (inboxes[0]?.[2] ?? keyToken);
+  return allowsKeyToken ? keyToken : (inboxPermissions[0]?.[2] ?? keyToken);
 }
 
 /** Returns when a JWT expires, in milliseconds since 1970; `undefined` for never. */
@@ -34,10 +31,7 @@ export function expiryOfJwt(jwt: string): number | undefined {
   return typeof exp === "number" && exp > 0 ? exp * 1000 : undefined;
 }
 
-/**
- * Decodes the claims of a JWT. Only the broker validates a JWT, so one that can't be decoded just has no
- * claims here.
- */
+/** Decodes the claims of a JWT. Validation is left to the broker, so a JWT that can't be decoded is treated as having no claims. */
 function decodeClaims(jwt: string): UserClaims {
   try {
     return (JSON.parse(Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString()) ?? {}) as UserClaims;

@@ -4,21 +4,18 @@ import { createPrivateKey, createPublicKey, randomBytes, sign, type KeyObject } 
 const USER_PREFIX = 20 << 3;
 const SEED_PREFIX = 18 << 3;
 /** The bytes before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
-const PKCS8 = Buffer.from("302e020100300506032b657004220420", "hex");
-const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
+const BASE32_ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const SEED_BYTES = 36;
 
-/**
- * A broker user's credential: an nkey, which is an encoded Ed25519 key. The signatures of the nkeys package
- * are plain JavaScript. They block the process for a tenth of a second or more on each connection.
- */
+/** A broker user's credential: an nkey, which is an encoded Ed25519 key. This class signs with Node's crypto module. The nkeys package signs in plain JavaScript, which blocks the process for 100 ms or more on each connection. */
 export class UserKey {
   /** Identifies the user to the broker. */
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
 
-  private constructor(raw: Uint8Array) {
-    this.#privateKey = createPrivateKey({ key: Buffer.concat([PKCS8, raw]), format: "der", type: "pkcs8" });
+  private constructor(rawPrivateKey: Uint8Array) {
+    this.#privateKey = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, rawPrivateKey]), format: "der", type: "pkcs8" });
     const spki = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
     this.publicKey = encodeNkey([USER_PREFIX], spki.subarray(-32));
   }
@@ -49,8 +46,8 @@ export class UserKey {
   }
 }
 
-function encodeNkey(prefix: readonly number[], raw: Uint8Array): string {
-  const content = Buffer.from([...prefix, ...raw]);
+function encodeNkey(prefix: readonly number[], rawKey: Uint8Array): string {
+  const content = Buffer.from([...prefix, ...rawKey]);
   const checksum = crc16(content);
   return toBase32(Buffer.from([...content, checksum & 0xff, checksum >> 8]));
 }
@@ -67,11 +64,11 @@ function crc16(bytes: Uint8Array): number {
 
 function toBase32(bytes: Uint8Array): string {
   const bits = Array.from(bytes, (byte) => byte.toString(2).padStart(8, "0")).join("");
-  return bits.replaceAll(/.{1,5}/g, (fiveBits) => ALPHABET[parseInt(fiveBits.padEnd(5, "0"), 2)]!);
+  return bits.replaceAll(/.{1,5}/g, (fiveBits) => BASE32_ALPHABET[parseInt(fiveBits.padEnd(5, "0"), 2)]!);
 }
 
 function fromBase32(text: string): Buffer | undefined {
   if (!/^[A-Z2-7]*$/.test(text)) return undefined;
-  const bits = Array.from(text, (letter) => ALPHABET.indexOf(letter).toString(2).padStart(5, "0")).join("");
+  const bits = Array.from(text, (letter) => BASE32_ALPHABET.indexOf(letter).toString(2).padStart(5, "0")).join("");
   return Buffer.from((bits.match(/.{8}/g) ?? []).map((eightBits) => parseInt(eightBits, 2)));
 }

@@ -9,16 +9,9 @@ import type {
   ServiceEndpoint,
 } from "./transport";
 
-/**
- * A client's connection to a broker, as each implementation provides it. It carries single messages within
- * the broker's payload limit. `TransportCore` adds requests and fragments, once for all implementations.
- */
+/** A client's low-level connection to a broker, which each transport implementation provides. A link carries single messages within the broker's payload limit. `TransportCore` adds request/response and fragmentation on top, for all implementations. */
 export interface BrokerLink {
-  /**
-   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other
-   * client uses it. It changes if the link logs in as another user. The link then reports "disconnected" once
-   * more.
-   */
+  /** The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses this prefix. The prefix changes if the link logs in as another user, and the link then reports "disconnected" again to signal the change. */
   readonly inbox: string;
   readonly connected: boolean;
   /** The largest message in bytes, headers included. 0: unknown. */
@@ -27,11 +20,10 @@ export interface BrokerLink {
   readonly localAddress?: string | undefined;
   readonly isEncrypted?: boolean;
   /**
-   * Registers the link's listeners. It is called once, before anything else.
+   * Registers the link's listeners. Must be called once, before any other method.
    *
-   * @param statusChanged Called synchronously on each change of the connection.
-   * @param onRespondersLost Called if the path of the messages to these subjects has broken, so that requests
-   *   may get no response.
+   * @param statusChanged Called synchronously on each change of the connection status.
+   * @param onRespondersLost Called if the route to these subjects has broken, so that pending requests to them may get no response.
    */
   attach(
     statusChanged: (status: TransportStatus) => void,
@@ -44,13 +36,12 @@ export interface BrokerLink {
    * broker's limit.
    */
   canSendUnfragmented?(subject: string, bytes: number): boolean;
-  /** The bytes that wait in this process for the client that receives `subject`. */
+  /** Returns how many bytes are buffered in this process, still unread by the client that receives `subject`. */
   unreadBytes?(subject: string): number;
   /**
-   * Copies `payload` if it keeps it, unless it is `lasting`.
+   * Sends one message. The caller may reuse `payload` afterwards, because the link copies it if necessary. With `lasting`, the caller promises not to change the payload, and no copy is made.
    *
-   * @returns False if the message was certainly dropped. It is
-   * never sent later.
+   * @returns False if the message was certainly dropped. A dropped message is never sent later.
    */
   send(
     subject: string,
@@ -60,9 +51,9 @@ export interface BrokerLink {
     lasting?: boolean,
   ): boolean;
   /**
-   * Sends a parcel to a receiver in this process.
+   * Sends a parcel (a message that is passed as an object, without encoding) to a receiver in this process.
    *
-   * @returns False if there is none, so that the parcel must be encoded.
+   * @returns False if this process has no such receiver. The caller must then encode the message.
    */
   sendParcel?(
     subject: string,
@@ -117,12 +108,10 @@ export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler" | "instanc
 }
 
 export interface LinkServiceHandle extends ServiceHandle {
-  /**
-   * Runs `handle`, and counts it as a request that has reached the endpoint of this name without the broker.
-   */
+  /** Runs `handle`, and counts it in the named endpoint's statistics. Used for requests that reach the endpoint without passing through the broker. */
   countRequest(endpoint: string, handle: () => void): void;
   /** Counts a failed request to the endpoint of this name. */
-  countError(endpoint: string, why: string): void;
+  countError(endpoint: string, reason: string): void;
 }
 
 /**

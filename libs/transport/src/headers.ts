@@ -1,23 +1,23 @@
 import type { Headers, InboundMessage } from "./transport";
 
-/** Returns the value of a header. Its name may have any case, because clients differ. */
+/** Returns the value of a header. The name is matched case-insensitively, because clients capitalize names differently. */
 export function headerOf(headers: Headers | undefined, lowerCaseName: string): string | undefined {
   if (headers === undefined) return undefined;
   for (const name in headers) if (name.toLowerCase() === lowerCaseName) return headers[name];
   return undefined;
 }
 
-/** The first line of the headers, and the empty line that ends them. */
-const FRAME_BYTES = "NATS/1.0\r\n\r\n".length;
-/** The colon and space after the name, and the line break after the value. */
-const LINE_BYTES = ": \r\n".length;
+/** The fixed size of a NATS header block: its first line, and the empty line that ends it. */
+const HEADER_BLOCK_OVERHEAD_BYTES = "NATS/1.0\r\n\r\n".length;
+/** The fixed size of each header line: the colon and space after the name, and the line break after the value. */
+const HEADER_LINE_OVERHEAD_BYTES = ": \r\n".length;
 
 /** Returns the size of the headers in a NATS message. The broker counts them as part of the message. */
 export function encodedHeaderSize(headers: Headers | undefined): number {
   if (headers === undefined) return 0;
   return Object.entries(headers).reduce(
-    (bytes, [name, value]) => bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + LINE_BYTES,
-    FRAME_BYTES,
+    (bytes, [name, value]) => bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + HEADER_LINE_OVERHEAD_BYTES,
+    HEADER_BLOCK_OVERHEAD_BYTES,
   );
 }
 
@@ -26,21 +26,13 @@ const TAKES_PARTS_HEADER = "Quorate-Takes-Parts";
 /** The header of a request whose sender can reassemble a fragmented response. */
 export const TAKES_PARTS: Headers = { [TAKES_PARTS_HEADER]: "true" };
 
-/**
- * Matches the reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`,
- * and the number of the request. A service has a tag before its id. Other NATS clients have such an id, or
- * one for each request, in the last two tokens.
- */
-const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
+/** Matches the reply subjects that {@link TransportCore} generates. They end with an inbox id of 22 characters, the token `r`, and the request's number. A service's inbox id has the prefix `service-`. Other NATS clients don't match, because their random ids are within the last two tokens. */
+const TRANSPORT_CORE_REPLY_SUBJECT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
-/**
- * True if the sender of a request can reassemble a fragmented response. To any other client, each part would
- * look like a complete response. The client library of 0.4.0 opens watches without the header, so the reply
- * subject of its transport counts too.
- */
+/** True if the sender of a request can reassemble a fragmented response. To any other client, each part would look like a complete response. A sender declares this ability in a header. Version 0.4.0 of Quorate's client library opens watches without that header, so it is recognized by the form of its reply subject. */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (
-    (reply !== undefined && REPLY_OF_TRANSPORT.test(reply)) ||
+    (reply !== undefined && TRANSPORT_CORE_REPLY_SUBJECT.test(reply)) ||
     headerOf(headers, TAKES_PARTS_HEADER.toLowerCase()) === "true"
   );
 }
@@ -52,16 +44,13 @@ export interface ServiceError {
   readonly message: string;
   /** True for a write that may have taken effect despite the error. */
   readonly unknownOutcome?: boolean;
-  /** Names the failure for programs, such as "no-space". */
+  /** A machine-readable name of the failure, such as "no-space". */
   readonly name?: string | undefined;
   /** The fields of the failure as JSON, if it has any. */
   readonly details?: string | undefined;
 }
 
-/**
- * The error for a request for which there is no memory. It has etcd's message, and gRPC's code
- * RESOURCE_EXHAUSTED.
- */
+/** The error for a request that is refused for lack of memory. It has etcd's message, and gRPC's code RESOURCE_EXHAUSTED. */
 export const NO_MEMORY_ERROR: ServiceError = {
   code: 8,
   message: "etcdserver: too many requests",
@@ -69,19 +58,19 @@ export const NO_MEMORY_ERROR: ServiceError = {
 };
 
 /** The headers of an error response. The first two are those of NATS's framework for services. */
-const ERROR_CODE = "Nats-Service-Error-Code";
-const ERROR_TEXT = "Nats-Service-Error";
-const OUTCOME = "Quorate-Outcome";
-const ERROR_NAME = "Quorate-Error";
-const ERROR_DETAILS = "Quorate-Error-Details";
+const ERROR_CODE_HEADER = "Nats-Service-Error-Code";
+const ERROR_TEXT_HEADER = "Nats-Service-Error";
+const OUTCOME_HEADER = "Quorate-Outcome";
+const ERROR_NAME_HEADER = "Quorate-Error";
+const ERROR_DETAILS_HEADER = "Quorate-Error-Details";
 
 export function serviceErrorHeaders({ code, message, unknownOutcome, name, details }: ServiceError): Headers {
   return {
-    [ERROR_CODE]: `${code}`,
-    [ERROR_TEXT]: message,
-    ...(unknownOutcome && { [OUTCOME]: "unknown" }),
-    ...(name && { [ERROR_NAME]: name }),
-    ...(details && { [ERROR_DETAILS]: details }),
+    [ERROR_CODE_HEADER]: `${code}`,
+    [ERROR_TEXT_HEADER]: message,
+    ...(unknownOutcome && { [OUTCOME_HEADER]: "unknown" }),
+    ...(name && { [ERROR_NAME_HEADER]: name }),
+    ...(details && { [ERROR_DETAILS_HEADER]: details }),
   };
 }
 
@@ -89,13 +78,13 @@ export function serviceErrorHeaders({ code, message, unknownOutcome, name, detai
 export function serviceErrorOf(
   headers: Headers | undefined,
 ): (ServiceError & { readonly unknownOutcome: boolean }) | undefined {
-  const code = headers?.[ERROR_CODE];
+  const code = headers?.[ERROR_CODE_HEADER];
   if (code === undefined) return undefined;
   return {
     code: Number(code),
-    message: headers![ERROR_TEXT] ?? "",
-    unknownOutcome: headers![OUTCOME] === "unknown",
-    ...(headers![ERROR_NAME] && { name: headers![ERROR_NAME] }),
-    ...(headers![ERROR_DETAILS] && { details: headers![ERROR_DETAILS] }),
+    message: headers![ERROR_TEXT_HEADER] ?? "",
+    unknownOutcome: headers![OUTCOME_HEADER] === "unknown",
+    ...(headers![ERROR_NAME_HEADER] && { name: headers![ERROR_NAME_HEADER] }),
+    ...(headers![ERROR_DETAILS_HEADER] && { details: headers![ERROR_DETAILS_HEADER] }),
   };
 }

@@ -14,7 +14,7 @@ export const BINDING = {
     "sha512-Y2FIp8O5F0F7MwFuAON9tAzhOIbPdZUj4O2sI/ddtxLlp9H9La/kaKGQRdEMl4oy3GFe5UmNZIQmI5dp9jWRqw==",
 } as const;
 
-const FETCH_MS = 10 * 60_000;
+const FETCH_TIMEOUT_MS = 10 * 60_000;
 
 /** Returns the directory of an installed npm package. */
 export function packageDirectory(name: string): string | undefined {
@@ -45,11 +45,7 @@ export function cacheError(cause: unknown): Error {
   );
 }
 
-/**
- * Returns the directory of the binding's package in the cache, and fetches it first if need be. The package's
- * install script fails wherever its prebuilt file doesn't run. npm then leaves the package out, since it is
- * optional.
- */
+/** Returns the directory of the binding's npm package in the cache, and downloads the package first if necessary. The download is needed where the package's prebuilt file doesn't run: there its install script fails, and npm omits the package because it is optional. */
 export function fetchBinding(): string {
   const directory = join(cacheDirectory("sources"), "package");
   if (existsSync(directory)) return directory;
@@ -57,8 +53,8 @@ export function fetchBinding(): string {
   process.stderr.write(`Fetching the npm package ${packageSpec}, once.\n`);
   const workDirectory = mkdtempSync(`${directory}-`);
   const run = (program: string, ...args: string[]): void => {
-    // It runs in the user's project, whose .npmrc may name a registry.
-    const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_MS });
+    // npm runs in the current directory, so that a registry in the .npmrc of the user's project is used.
+    const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_TIMEOUT_MS });
     if (status !== 0)
       throw new Error(`${packageSpec} can't be fetched: ${error?.message ?? `${program} failed`}`);
   };

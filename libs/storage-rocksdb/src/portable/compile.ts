@@ -8,7 +8,7 @@ import { type Architecture, makefile, recipeName } from "./makefile";
 
 /** How long the compilation takes on one core of a Xeon at 2 GHz. */
 const COMPILE_MINUTES = 11;
-const COMPILER_BYTES = 1.2 * 2 ** 30;
+const MEMORY_BYTES_PER_COMPILER = 1.2 * 2 ** 30;
 const EXIT_WITH_PARENT = ["setpriv", "--pdeathsig=TERM"] as const;
 const REQUIRED_TOOLS_TEXT =
   "It needs g++ 12 or newer, make, util-linux, and zstd's static library: apt install g++ make libzstd-dev";
@@ -21,57 +21,56 @@ export interface CrossTools {
 }
 
 /**
- * Returns the path of the portable engine in the user's cache. If it isn't there, this call compiles it, and
- * says so on standard error.
+ * Returns the path of the portable engine (RocksDB built without AVX2) in the user's cache. If the file is missing, compiles it and reports that on standard error.
  *
- * @throws {Error} It can't be compiled.
+ * @throws {Error} The compilation failed.
  */
-export function compiledEngine(architecture: Architecture, cross?: CrossTools): string {
+export function compiledEngine(architecture: Architecture, crossTools?: CrossTools): string {
   const directory = cacheDirectory(recipeName(architecture, systemRelease()));
-  const engine = join(directory, "engine.node");
-  if (existsSync(engine)) return engine;
+  const enginePath = join(directory, "engine.node");
+  if (existsSync(enginePath)) return enginePath;
   try {
-    prepareDirectory(directory, architecture, cross);
+    prepareDirectory(directory, architecture, crossTools);
   } catch (error) {
     throw ["EACCES", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")
       ? cacheError(error)
       : error;
   }
-  const succeeds = (program: string, ...args: string[]): boolean =>
+  const runSuccessfully = (program: string, ...args: string[]): boolean =>
     spawnSync(program, args, { cwd: directory, stdio: ["ignore", 2, 2] }).status === 0;
-  const make = ["make", "--silent", ...(cross === undefined ? [] : [`CXX=${cross.compiler}`])];
-  if (!succeeds(...EXIT_WITH_PARENT, ...make, "tools"))
+  const makeCommand = ["make", "--silent", ...(crossTools === undefined ? [] : [`CXX=${crossTools.compiler}`])];
+  if (!runSuccessfully(...EXIT_WITH_PARENT, ...makeCommand, "tools"))
     throw new Error(`RocksDB must be compiled for this processor. ${REQUIRED_TOOLS_TEXT}`);
   const jobs = Math.max(
     1,
-    Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
+    Math.min(availableParallelism(), Math.floor(process.availableMemory() / MEMORY_BYTES_PER_COMPILER)),
   );
   process.stderr.write(
     `Compiling RocksDB for ${architecture === "x64" ? "x86-64-v2" : architecture}, once, in ${directory}.\n` +
       `All parts take about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
       "If you stop it, the next start goes on from there.\n",
   );
-  // Members may start at once. One does the work, and the others then find it done.
-  if (!succeeds("flock", "--nonblock", "lock", "true"))
+  // Several members may start at the same time. A file lock lets one of them compile, while the others wait and then use the result.
+  if (!runSuccessfully("flock", "--nonblock", "lock", "true"))
     process.stderr.write("Waiting for another process that compiles it.\n");
-  if (!succeeds(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...make, `--jobs=${jobs}`))
+  if (!runSuccessfully(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...makeCommand, `--jobs=${jobs}`))
     throw new Error(
       `RocksDB's compilation in ${directory} failed, for the reason above. The next start goes on from there`,
     );
-  return engine;
+  return enginePath;
 }
 
 function prepareDirectory(
   directory: string,
   architecture: Architecture,
-  cross: CrossTools | undefined,
+  crossTools: CrossTools | undefined,
 ): void {
   const binding = packageDirectory(BINDING.name) ?? fetchBinding();
   const links = {
     binding,
     "napi-macros": packageDirectory("napi-macros"),
     "node-api-headers": packageDirectory("node-api-headers"),
-    zstd: cross?.zstd,
+    zstd: crossTools?.zstd,
   };
   // Another process may be compiling here, so each file is replaced in one step.
   const temporaryPath = join(directory, `new-${crypto.randomUUID()}`);

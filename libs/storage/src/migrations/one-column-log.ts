@@ -3,11 +3,7 @@ import type { KeyValueStore } from "../key-value-store";
 import { encodeIdentityRow, LOG_FORMAT, META_KEYS, encodeActiveColumnRow, type LogColumn } from "../log-rows";
 import type { LogIdentity } from "../log-storage";
 
-/**
- * Migrates a log of format 1, which has all its entries in the column `log`. That is a log of format 2 with
- * its initial active column, so no entry moves. One batch makes the change, so a crash leaves the old format
- * or the new one.
- */
+/** Migrates a log from format 1 to format 2. Format 1 has all entries in the column `log`, which is also the initial active column of format 2, so no entry moves. The migration is one atomic batch, so a crash leaves either the old format or the new one. */
 export function migrateLog(store: KeyValueStore<LogColumn>, identity: LogIdentity, format: number): void {
   if (format === LOG_FORMAT) return;
   const batch = store.batch();

@@ -19,7 +19,7 @@ type MetricType = "counter" | "gauge" | "histogram";
 interface Family {
   readonly type: MetricType;
   readonly help: string;
-  /** The collectors of this family. Each returns the text lines of one metric. */
+  /** One function for each metric of this family (the metrics with one name). Each function returns its metric's lines in Prometheus's text format. */
   readonly collectors: ((name: string) => Iterable<string>)[];
 }
 
@@ -55,9 +55,9 @@ export class MetricRegistry {
     this.#add("histogram", name, help, (metricName) => histogramLines(metricName, labels, histogram));
   }
 
-  /** Adds the text of another registry, which has other metrics. */
-  include(text: () => string): void {
-    this.#includedRegistries.push(text);
+  /** Includes the metrics of another registry, given as a function that returns their text. The other registry must use different metric names. */
+  include(getText: () => string): void {
+    this.#includedRegistries.push(getText);
   }
 
   /**
@@ -91,7 +91,7 @@ export class MetricRegistry {
       }
     }
     return this.#includedRegistries.reduce(
-      (combined, other) => combined + (guardTelemetry("metrics", other) ?? ""),
+      (combined, getOtherText) => combined + (guardTelemetry("metrics", getOtherText) ?? ""),
       text,
     );
   }
@@ -114,18 +114,18 @@ export class MetricRegistry {
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 function* histogramLines(name: string, labels: Labels, histogram: Histogram): Iterable<string> {
-  let cumulative = 0;
+  let cumulativeCount = 0;
   for (const [index, count] of histogram.counts.entries()) {
-    cumulative += count;
+    cumulativeCount += count;
     const bound = histogram.bounds[index];
     yield sampleLine(
       `${name}_bucket`,
       { ...labels, le: bound === undefined ? "+Inf" : `${bound}` },
-      cumulative,
+      cumulativeCount,
     );
   }
   yield sampleLine(`${name}_sum`, labels, histogram.sum);
-  yield sampleLine(`${name}_count`, labels, cumulative);
+  yield sampleLine(`${name}_count`, labels, cumulativeCount);
 }
 
 function sampleLine(name: string, labels: Labels, value: number): string {

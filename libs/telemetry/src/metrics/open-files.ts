@@ -2,29 +2,20 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/**
- * The fraction of the descriptor reserve that each kind of connection must leave free. Half of it always
- * remains for the store, and for the start of a broker.
- */
-const RESERVE_LEFT_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
-/** The size of the reserve: a fraction of the descriptor limit, with a minimum. */
-const RESERVE = { fraction: 0.2, min: 40 };
-/**
- * How long a count of the open files is cached. Counting is slow if there are many, and matters little far
- * from the limit.
- */
+/** For each kind of connection, the fraction of the reserved file descriptors that it must leave free. At least half of the reserve always remains for the store, and for starting a broker. */
+const RESERVE_FRACTION_TO_LEAVE_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
+/** How many file descriptors are held in reserve: a fraction of the process's limit, but at least `min`. */
+const DESCRIPTOR_RESERVE = { fraction: 0.2, min: 40 };
+/** How long a count of the open files is cached. Counting is slow with many open files, and accuracy matters only near the descriptor limit. */
 const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
 
 /**
  * The priority class of a connection. "refusal" is a client that is accepted only to be told that the server
  * is full.
  */
-export type ConnectionKind = keyof typeof RESERVE_LEFT_FREE;
+export type ConnectionKind = keyof typeof RESERVE_FRACTION_TO_LEAVE_FREE;
 
-/**
- * Returns how many files this process has open. `undefined` without /proc, or if no descriptor is free to
- * read it.
- */
+/** Returns how many files this process has open. Returns `undefined` if /proc is missing, or if no file descriptor is free for reading /proc. */
 export function openFileCount(): number | undefined {
   try {
     return readdirSync("/proc/self/fd").length;
@@ -33,28 +24,22 @@ export function openFileCount(): number | undefined {
   }
 }
 
-/**
- * Returns how many files this process may open. `undefined` without /proc or a limit. Node raises the soft
- * limit to the hard one.
- */
+/** Returns how many files this process may open, or `undefined` if /proc is missing or there is no limit. Node raises the soft limit to the hard limit. */
 export function openFilesMax(): number | undefined {
   try {
-    const soft = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-    return soft === undefined ? undefined : Number(soft);
+    const softLimit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
+    return softLimit === undefined ? undefined : Number(softLimit);
   } catch {
     return undefined;
   }
 }
 
-/**
- * Keeps the connections of all ports from taking the last file descriptors. A store that can't open a file
- * ends the process.
- */
+/** Keeps incoming connections, across all listening ports, from using up the last file descriptors. If the store can't open a file, the process exits. */
 export class FileDescriptorBudget {
-  #max: number | undefined;
-  /** Descriptors of admitted connections. */
-  #connectionFiles = 0;
-  #otherFiles = 0;
+  #openFilesMax: number | undefined;
+  /** The number of file descriptors that accepted connections use. */
+  #connectionFileCount = 0;
+  #otherFileCount = 0;
   #countedAt = -Infinity;
 
   constructor(
@@ -62,32 +47,32 @@ export class FileDescriptorBudget {
   ) {}
 
   /**
-   * Admits a connection if enough descriptors are free, and counts it until it is closed.
+   * Admits a connection if enough file descriptors are free, and counts the connection until it is closed.
    *
-   * @param files 2 if the connection is proxied through another one.
-   * @returns False if it is not admitted. The caller must close it then.
+   * @param files How many descriptors the connection uses: 2 if it is proxied through a second connection.
+   * @returns False if the connection is refused. The caller must then close it.
    */
   admit(socket: Pick<Socket, "once">, kind: ConnectionKind, files = 1): boolean {
     this.#recountIfStale();
-    const max = this.#max ?? Infinity;
-    const reserve = Math.max(RESERVE.min, (this.#max ?? 0) * RESERVE.fraction);
-    if (this.#otherFiles + this.#connectionFiles + files > max - reserve * RESERVE_LEFT_FREE[kind])
+    const max = this.#openFilesMax ?? Infinity;
+    const reserve = Math.max(DESCRIPTOR_RESERVE.min, (this.#openFilesMax ?? 0) * DESCRIPTOR_RESERVE.fraction);
+    if (this.#otherFileCount + this.#connectionFileCount + files > max - reserve * RESERVE_FRACTION_TO_LEAVE_FREE[kind])
       return false;
-    this.#connectionFiles += files;
-    socket.once("close", () => (this.#connectionFiles -= files));
+    this.#connectionFileCount += files;
+    socket.once("close", () => (this.#connectionFileCount -= files));
     return true;
   }
 
   #recountIfStale(): void {
     const { max, count, now } = this.system;
-    const isNearLimit = 2 * (this.#otherFiles + this.#connectionFiles) > (this.#max ?? Infinity);
+    const isNearLimit = 2 * (this.#otherFileCount + this.#connectionFileCount) > (this.#openFilesMax ?? Infinity);
     if (now() - this.#countedAt < (isNearLimit ? COUNT_CACHE_MS.nearLimit : COUNT_CACHE_MS.otherwise)) return;
     this.#countedAt = now();
-    this.#max = max() ?? this.#max; // an operator may change it while the process runs
-    if (this.#max !== undefined)
-      this.#otherFiles = Math.max(0, (count() ?? this.#max) - this.#connectionFiles);
+    this.#openFilesMax = max() ?? this.#openFilesMax; // an operator may change the limit while the process runs
+    if (this.#openFilesMax !== undefined)
+      this.#otherFileCount = Math.max(0, (count() ?? this.#openFilesMax) - this.#connectionFileCount);
   }
 }
 
-/** The descriptor budget of this process. The main thread serves all its ports. */
+/** The file descriptor budget of this process. One budget is enough, because the main thread serves all listening ports. */
 export const FILE_DESCRIPTORS = new FileDescriptorBudget();

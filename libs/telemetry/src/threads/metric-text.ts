@@ -12,19 +12,19 @@ export interface MetricFamily {
   readonly name: string;
   readonly type: string;
   readonly help: string;
-  /** The series, keyed by metric name and labels, which is unique among all families. */
+  /** The family's time series. The key consists of the metric name and the labels, so it is unique across all families. */
   readonly series: Map<string, Series>;
 }
 
-/** Parses what `MetricRegistry.text` writes, also the texts of several registries in a row. */
+/** Parses the Prometheus text that `MetricRegistry.text` writes. The concatenated texts of several registries are accepted too. */
 export function parseMetricText(text: string): MetricFamily[] {
   const families = new Map<string, MetricFamily>();
   let family: MetricFamily | undefined;
   let help = "";
   for (const line of text.split("\n")) {
-    const [, comment, name = "", argument = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
-    if (comment === "HELP") help = unescaped(argument);
-    else if (comment === "TYPE")
+    const [, keyword, name = "", argument = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
+    if (keyword === "HELP") help = unescapeText(argument);
+    else if (keyword === "TYPE")
       family = families.getOrInsert(name, { name, type: argument, help, series: new Map() });
     else if (family !== undefined) addSample(family, line);
   }
@@ -32,20 +32,20 @@ export function parseMetricText(text: string): MetricFamily[] {
 }
 
 function addSample(family: MetricFamily, line: string): void {
-  const [, name, labelText = "", number] = /^([\w:]+)(?:\{(.*)\})? (\S+)$/s.exec(line) ?? [];
+  const [, name, labelText = "", valueText] = /^([\w:]+)(?:\{(.*)\})? (\S+)$/s.exec(line) ?? [];
   if (name === undefined) return;
   const pairs = labelText.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g);
   const { le, ...labels } = Object.fromEntries(
-    Array.from(pairs, ([, label, value]) => [label!, unescaped(value!)]),
+    Array.from(pairs, ([, label, value]) => [label!, unescapeText(value!)]),
   );
   const key = family.name + JSON.stringify(labels);
   const series = family.series.getOrInsert(key, { labels, value: 0, sum: 0, buckets: [] });
-  const value = Number(number);
+  const value = Number(valueText);
   if (le !== undefined) series.buckets.push({ bound: le === "+Inf" ? Infinity : Number(le), count: value });
   else if (name === `${family.name}_sum`) series.sum = value;
   else series.value = value;
 }
 
-function unescaped(text: string): string {
+function unescapeText(text: string): string {
   return text.replace(/\\(.)/g, (_escape, character: string) => (character === "n" ? "\n" : character));
 }

@@ -20,18 +20,18 @@ interface Sender<Item> {
   flush(): Promise<void>;
 }
 
-const SCOPE = { name: "quorate", version: QUORATE_VERSION };
+const INSTRUMENTATION_SCOPE = { name: "quorate", version: QUORATE_VERSION };
 
 const settings = workerData as OtlpSettings;
 const resource = defaultResource().merge(resourceFromAttributes(settings.resource));
-const logs = settings.logs && logSender(settings.logs);
-const metrics = settings.metrics && metricSender(settings.metrics.collector);
+const logSender = settings.logs && createLogSender(settings.logs);
+const metricSender = settings.metrics && createMetricSender(settings.metrics.collector);
 
 parentPort!.on("message", (request: ExportRequest) => {
-  if (request.kind === "line") return logs?.send(request.line);
-  if (request.kind === "metrics") return metrics?.send(request.snapshot);
+  if (request.kind === "line") return logSender?.send(request.line);
+  if (request.kind === "metrics") return metricSender?.send(request.snapshot);
   setFlag(request.begun);
-  void Promise.allSettled([logs?.flush(), metrics?.flush()]).then(() => setFlag(request.done));
+  void Promise.allSettled([logSender?.flush(), metricSender?.flush()]).then(() => setFlag(request.done));
 });
 
 function setFlag(flag: Int32Array): void {
@@ -39,7 +39,7 @@ function setFlag(flag: Int32Array): void {
   Atomics.notify(flag, 0);
 }
 
-function report(
+function reportExportOutcome(
   signal: ExportOutcome["signal"],
   lines: number,
   error: Error | undefined,
@@ -56,52 +56,49 @@ function partialSuccessReporter(signal: PartialSuccessMessage["signal"]): (notic
   return (notice) => parentPort!.postMessage({ signal, notice } satisfies PartialSuccessMessage);
 }
 
-function logSender({ collector, batching }: BatchedSignal): Sender<string> {
-  const otlp = new CollectorExporter(
+function createLogSender({ collector, batching }: BatchedSignal): Sender<string> {
+  const otlpExporter = new CollectorExporter(
     (options) => new OTLPLogExporter(options),
     collector,
     partialSuccessReporter("logs"),
   );
   const exporter: LogRecordExporter = {
     export: (records, done) =>
-      otlp.export(records, (result) => {
-        report("logs", records.length, result.error, collector);
+      otlpExporter.export(records, (result) => {
+        reportExportOutcome("logs", records.length, result.error, collector);
         done(result);
       }),
-    forceFlush: () => otlp.forceFlush(),
-    shutdown: () => otlp.shutdown(),
+    forceFlush: () => otlpExporter.forceFlush(),
+    shutdown: () => otlpExporter.shutdown(),
   };
-  const batches = new BatchLogRecordProcessor({ exporter, ...batching });
-  const logger = new LoggerProvider({ resource, processors: [batches] }).getLogger(SCOPE.name, SCOPE.version);
-  return { send: (line) => logger.emit(toLogRecord(line)), flush: () => batches.forceFlush() };
+  const batchProcessor = new BatchLogRecordProcessor({ exporter, ...batching });
+  const logger = new LoggerProvider({ resource, processors: [batchProcessor] }).getLogger(INSTRUMENTATION_SCOPE.name, INSTRUMENTATION_SCOPE.version);
+  return { send: (line) => logger.emit(toLogRecord(line)), flush: () => batchProcessor.forceFlush() };
 }
 
-/**
- * Sends one snapshot at a time. Only the newest snapshot is queued, because its cumulative counters include
- * those of the older ones.
- */
-function metricSender(collector: Collector): Sender<MetricSnapshot> {
+/** Creates a sender that exports one metric snapshot at a time. Only the newest waiting snapshot is kept, because counters are cumulative and so it supersedes the older snapshots. */
+function createMetricSender(collector: Collector): Sender<MetricSnapshot> {
   const exporter = new CollectorExporter(
     (options) => new OTLPMetricExporter(options),
     collector,
     partialSuccessReporter("metrics"),
   );
   const converter = new MetricConverter(Math.round(Date.now() - process.uptime() * 1000));
-  let pending: MetricSnapshot | undefined;
-  let sent = Promise.resolve();
+  let pendingSnapshot: MetricSnapshot | undefined;
+  let allSent = Promise.resolve();
   const sendPending = (done: () => void): void => {
-    const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(pending!) }];
-    pending = undefined;
+    const scopeMetrics = [{ scope: INSTRUMENTATION_SCOPE, metrics: converter.convert(pendingSnapshot!) }];
+    pendingSnapshot = undefined;
     exporter.export({ resource, scopeMetrics }, ({ error }) => {
-      report("metrics", 0, error, collector);
+      reportExportOutcome("metrics", 0, error, collector);
       done();
     });
   };
   return {
     send: (snapshot) => {
-      if (pending === undefined) sent = sent.then(() => new Promise<void>(sendPending));
-      pending = snapshot;
+      if (pendingSnapshot === undefined) allSent = allSent.then(() => new Promise<void>(sendPending));
+      pendingSnapshot = snapshot;
     },
-    flush: () => sent,
+    flush: () => allSent,
   };
 }

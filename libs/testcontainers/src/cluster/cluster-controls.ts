@@ -6,7 +6,7 @@ import { isReady, leasesOf, namesOf, statusOf } from "./member-requests";
 import type { ServiceKind, TestServices } from "./test-cluster";
 import { until } from "./until";
 
-/** Longest wait for a leader, or for members that serve again. */
+/** The maximum wait for a leader, or for members to serve again after a fault. */
 const SERVING_TIMEOUT_MS = 60_000;
 /** The timeout of each attempt of the write that tests readiness. */
 const PROBE_TIMEOUT_MS = 1000;
@@ -15,7 +15,7 @@ const ABSENT_KEY = "quorate/testcontainers/ready";
 
 type MemberState = "running" | "killed" | "paused" | "partitioned";
 
-/** For each state of a member, the text of an error message, with the call that ends the state. */
+/** For each state of a member, the error message for a call that isn't allowed in that state. The message names the method that ends the state. */
 const STATE_MESSAGES = {
   running: "runs without a failure",
   killed: "is killed: call startMember first",
@@ -32,14 +32,14 @@ export interface ClusterFields {
 
 /** Controls a test cluster and injects faults, whether its members are containers or local processes. */
 export class ClusterControls implements TestServices {
-  readonly #states: Map<string, MemberState>;
-  #stopped: Promise<void> | undefined;
+  readonly #memberStates: Map<string, MemberState>;
+  #stopPromise: Promise<void> | undefined;
 
   private constructor(
     private readonly fields: ClusterFields,
     private readonly client: QuorateClient,
   ) {
-    this.#states = new Map(fields.members.map(({ name }) => [name, "running"]));
+    this.#memberStates = new Map(fields.members.map(({ name }) => [name, "running"]));
   }
 
   /** Returns once the cluster takes writes over NATS. All members must be ready. */
@@ -80,20 +80,20 @@ export class ClusterControls implements TestServices {
   }
 
   async getLeader(): Promise<string> {
-    return (await this.#leader()).name;
+    return (await this.#waitForLeader()).name;
   }
 
   async killLeader(): Promise<string> {
-    const { name } = await this.#leader();
+    const { name } = await this.#waitForLeader();
     await this.killMember(name);
     return name;
   }
 
   async killMember(name: string): Promise<void> {
-    const member = this.#member(name);
-    if (this.#states.get(name) === "killed") throw wrongState(name, "killed");
+    const member = this.#requireMember(name);
+    if (this.#memberStates.get(name) === "killed") throw wrongStateError(name, "killed");
     await member.kill();
-    this.#states.set(name, "killed");
+    this.#memberStates.set(name, "killed");
   }
 
   async startMember(name: string): Promise<void> {
@@ -119,11 +119,11 @@ export class ClusterControls implements TestServices {
   }
 
   async stopService(kind: ServiceKind, member?: string): Promise<void> {
-    await Promise.all(this.#groupsWith(kind, member).map((group) => group.stopService(kind)));
+    await Promise.all(this.#findProcessGroupsWithService(kind, member).map((group) => group.stopService(kind)));
   }
 
   async startService(kind: ServiceKind, member?: string): Promise<void> {
-    await Promise.all(this.#groupsWith(kind, member).map((group) => group.startService(kind)));
+    await Promise.all(this.#findProcessGroupsWithService(kind, member).map((group) => group.startService(kind)));
     await this.#untilServing(this.fields.members);
   }
 
@@ -133,27 +133,24 @@ export class ClusterControls implements TestServices {
     await this.#untilServing(this.fields.members);
   }
 
-  /**
-   * Deletes all keys and leases. It retries, because the client may still be connected to a member that has
-   * failed.
-   */
+  /** Deletes all keys and leases. Retries, because the client may still be connected to a member that has failed. */
   async reset(): Promise<void> {
     await until("all keys and leases to be deleted", SERVING_TIMEOUT_MS, async () => {
       await this.client.deleteRange(everyKey());
-      const leader = await this.#leader();
-      const gateways = this.#membersWithHealthy("kv-gateway");
-      const { clientEndpoint } = gateways.includes(leader) ? leader : gateways[0]!;
-      // So that a follower knows all leases too.
-      if (!gateways.includes(leader)) await namesOf(clientEndpoint);
+      const leader = await this.#waitForLeader();
+      const membersWithGateway = this.#membersWithHealthy("kv-gateway");
+      const { clientEndpoint } = membersWithGateway.includes(leader) ? leader : membersWithGateway[0]!;
+      // A linearizable read makes a follower catch up, so that it lists all leases.
+      if (!membersWithGateway.includes(leader)) await namesOf(clientEndpoint);
       const leases = await leasesOf(clientEndpoint);
-      await Promise.all(leases.map((id) => this.#revoke(id)));
+      await Promise.all(leases.map((id) => this.#revokeLease(id)));
       return true;
     });
   }
 
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop();
-    return this.#stopped;
+    this.#stopPromise ??= this.#stop();
+    return this.#stopPromise;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -162,7 +159,7 @@ export class ClusterControls implements TestServices {
 
   async #stop(): Promise<void> {
     await this.client.close();
-    await this.#removeFault("paused"); // Docker stops no paused container
+    await this.#removeFault("paused"); // Docker can't stop a paused container
     for (const { services } of this.fields.members)
       if (services !== undefined) await this.#removeFault("partitioned", services.name);
     await this.fields.end();
@@ -173,37 +170,37 @@ export class ClusterControls implements TestServices {
     name: string | undefined,
     inject: (member: ControlledMember) => Promise<void>,
   ): Promise<string> {
-    const member = name === undefined ? await this.#leader() : this.#member(name);
-    const current = this.#states.get(member.name)!;
-    if (current !== "running") throw wrongState(member.name, current);
+    const member = name === undefined ? await this.#waitForLeader() : this.#requireMember(name);
+    const currentState = this.#memberStates.get(member.name)!;
+    if (currentState !== "running") throw wrongStateError(member.name, currentState);
     await inject(member);
-    this.#states.set(member.name, state);
+    this.#memberStates.set(member.name, state);
     return member.name;
   }
 
-  /** Ends a failure of one member, or of all that have it, and waits until they serve. */
+  /** Removes a fault from the named member, or from all members that have this fault, and waits until those members serve. */
   async #healAndWait(state: Exclude<MemberState, "running">, name?: string): Promise<void> {
     if (name !== undefined) {
-      this.#member(name);
-      const current = this.#states.get(name)!;
-      if (current !== state) throw wrongState(name, current);
+      this.#requireMember(name);
+      const currentState = this.#memberStates.get(name)!;
+      if (currentState !== state) throw wrongStateError(name, currentState);
     }
     await this.#untilServing(await this.#removeFault(state, name));
   }
 
   async #removeFault(state: Exclude<MemberState, "running">, name?: string): Promise<ControlledMember[]> {
-    const affected = this.fields.members.filter(
-      (member) => this.#states.get(member.name) === state && (name ?? member.name) === member.name,
+    const affectedMembers = this.fields.members.filter(
+      (member) => this.#memberStates.get(member.name) === state && (name ?? member.name) === member.name,
     );
     await Promise.all(
-      affected.map(async (member) => {
+      affectedMembers.map(async (member) => {
         if (state === "killed") await member.start();
         else if (state === "paused") await member.unpause();
         else await member.reconnect();
-        this.#states.set(member.name, "running");
+        this.#memberStates.set(member.name, "running");
       }),
     );
-    return affected;
+    return affectedMembers;
   }
 
   /**
@@ -212,14 +209,14 @@ export class ClusterControls implements TestServices {
    */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
     if (!isMajority(this.#membersWithHealthy("raft-node").length, this.fields.members.length)) return;
-    const excluded = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
+    const excludedCheck = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
     for (const { name, clientEndpoint, services } of members) {
-      if (this.#states.get(name) !== "running") continue;
+      if (this.#memberStates.get(name) !== "running") continue;
       for (const { kind, url } of services?.connected ?? [{ kind: "member", url: clientEndpoint }])
         await until(
           `the ${kind} of ${name} to serve`,
           SERVING_TIMEOUT_MS,
-          async () => (await isReady(url, excluded)) || undefined,
+          async () => (await isReady(url, excludedCheck)) || undefined,
         );
     }
     if (this.#membersWithHealthy("kv-gateway").length > 0) await untilWritable(this.client);
@@ -229,13 +226,13 @@ export class ClusterControls implements TestServices {
   #membersWithHealthy(kind: ServiceKind): ControlledMember[] {
     return this.fields.members.filter(
       ({ name, services }) =>
-        this.#states.get(name) === "running" &&
-        (services?.connected.some((each) => each.kind === kind) ?? true),
+        this.#memberStates.get(name) === "running" &&
+        (services?.connected.some((service) => service.kind === kind) ?? true),
     );
   }
 
-  #groupsWith(kind: ServiceKind, member: string | undefined): ProcessGroup[] {
-    const members = member === undefined ? this.fields.members : [this.#member(member)];
+  #findProcessGroupsWithService(kind: ServiceKind, member: string | undefined): ProcessGroup[] {
+    const members = member === undefined ? this.fields.members : [this.#requireMember(member)];
     const groups = members.flatMap(({ services }) => (services?.find(kind) === undefined ? [] : [services]));
     if (groups.length === 0)
       throw new TestClusterError(
@@ -243,46 +240,43 @@ export class ClusterControls implements TestServices {
         `${member ?? "The cluster"} was started without a separate ${kind}.`,
       );
     for (const { name } of groups) {
-      const state = this.#states.get(name)!;
-      if (state !== "running") throw wrongState(name, state);
+      const state = this.#memberStates.get(name)!;
+      if (state !== "running") throw wrongStateError(name, state);
     }
     return groups;
   }
 
-  /**
-   * Waits for a leader. It asks only healthy members, because a partitioned one may still believe that it
-   * leads.
-   */
-  #leader(): Promise<ControlledMember> {
+  /** Waits for a leader, and returns it. Only healthy members are asked, because a partitioned member may still believe that it is the leader. */
+  #waitForLeader(): Promise<ControlledMember> {
     return until("a leader", SERVING_TIMEOUT_MS, async () => {
-      const running = this.#membersWithHealthy("kv-gateway");
+      const membersWithGateway = this.#membersWithHealthy("kv-gateway");
       const responses = await Promise.all(
-        running.map(async (member) => {
+        membersWithGateway.map(async (member) => {
           const status = await statusOf(member.clientEndpoint).catch(() => undefined);
           return status === undefined ? [] : [{ member, ...status }];
         }),
       );
-      const [newest] = responses.flat().sort((a, b) => b.term - a.term);
-      if (newest?.member.services === undefined)
-        return responses.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
-      // The leader's own gateway may be stopped.
-      const leader = (await namesOf(newest.member.clientEndpoint)).get(newest.leaderId);
-      return this.#membersWithHealthy("raft-node").find(({ name }) => name === leader);
+      const [highestTermStatus] = responses.flat().sort((a, b) => b.term - a.term);
+      if (highestTermStatus?.member.services === undefined)
+        return responses.flat().find(({ memberId }) => memberId === highestTermStatus?.leaderId)?.member;
+      // The leader is looked up in the member list, because the leader's own gateway may be stopped and so may not have responded.
+      const leaderName = (await namesOf(highestTermStatus.member.clientEndpoint)).get(highestTermStatus.leaderId);
+      return this.#membersWithHealthy("raft-node").find(({ name }) => name === leaderName);
     });
   }
 
-  #member(name: string): ControlledMember {
-    const member = this.fields.members.find((each) => each.name === name);
+  #requireMember(name: string): ControlledMember {
+    const member = this.fields.members.find((candidate) => candidate.name === name);
     if (member !== undefined) return member;
     throw new TestClusterError("usage", `There is no member ${name}, only ${this.getMembers().join(", ")}.`);
   }
 
-  async #revoke(id: bigint): Promise<void> {
+  async #revokeLease(id: bigint): Promise<void> {
     try {
       await this.client.revokeLease(id);
     } catch (error) {
-      const hasEnded = error instanceof QuorateError && error.code === "NOT_FOUND";
-      if (!hasEnded) throw error;
+      const isLeaseGone = error instanceof QuorateError && error.code === "NOT_FOUND";
+      if (!isLeaseGone) throw error;
     }
   }
 }
@@ -293,6 +287,6 @@ async function untilWritable(client: QuorateClient): Promise<void> {
   );
 }
 
-function wrongState(name: string, state: MemberState): TestClusterError {
+function wrongStateError(name: string, state: MemberState): TestClusterError {
   return new TestClusterError("usage", `${name} ${STATE_MESSAGES[state]}.`);
 }

@@ -1,6 +1,6 @@
 import type { ServiceKind } from "./test-cluster";
 
-/** A member into which a test can inject faults. The caller keeps track of its state. */
+/** A member into which a test can inject faults. The caller tracks which fault is in effect. */
 export interface ControlledMember {
   readonly name: string;
   /** `http://HOST:PORT` for etcd clients. */
@@ -13,7 +13,7 @@ export interface ControlledMember {
   start(): Promise<void>;
   pause(): Promise<void>;
   unpause(): Promise<void>;
-  /** Partitions the member, by pausing the broker over which it reaches the others. */
+  /** Partitions the member from the other members, by pausing its NATS broker. */
   cutOff(): Promise<void>;
   reconnect(): Promise<void>;
 }
@@ -24,7 +24,7 @@ export const STOP_GRACE_MS = 10_000;
 /** One program, as a process of this machine or in a container. */
 export interface ControlledProcess extends Pick<ControlledMember, "kill" | "start" | "pause" | "unpause"> {
   readonly kind: ServiceKind | "member";
-  /** Where it serves `/readyz`. A broker has its NATS address here. */
+  /** The URL at which the process serves `/readyz`. For a broker, this is the NATS URL instead. */
   readonly url: string;
   stop(): Promise<void>;
 }
@@ -36,7 +36,7 @@ export interface ControlledProcess extends Pick<ControlledMember, "kill" | "star
 export class ProcessGroup implements ControlledMember {
   readonly clientEndpoint: string;
   readonly natsUrl: string;
-  readonly #stopped = new Set<ControlledProcess>();
+  readonly #stoppedProcesses = new Set<ControlledProcess>();
 
   constructor(
     readonly name: string,
@@ -50,9 +50,9 @@ export class ProcessGroup implements ControlledMember {
     return this.find("member") === undefined ? this : undefined;
   }
 
-  /** The running services, or none if their broker is stopped. */
+  /** The running services other than the broker. Empty if the broker is stopped, because the services are then disconnected. */
   get connected(): readonly ControlledProcess[] {
-    return this.#broker === undefined ? [] : this.#running.filter(({ kind }) => kind !== "broker");
+    return this.#runningBroker === undefined ? [] : this.#runningProcesses.filter(({ kind }) => kind !== "broker");
   }
 
   find(kind: ControlledProcess["kind"]): ControlledProcess | undefined {
@@ -60,49 +60,49 @@ export class ProcessGroup implements ControlledMember {
   }
 
   async stopService(kind: ServiceKind): Promise<void> {
-    for (const process of this.#running.filter((each) => each.kind === kind)) {
+    for (const process of this.#runningProcesses.filter((candidate) => candidate.kind === kind)) {
       await process.stop();
-      this.#stopped.add(process);
+      this.#stoppedProcesses.add(process);
     }
   }
 
-  /** Starts the stopped service of this kind, or all stopped services without a kind. */
+  /** Starts the stopped service of this kind. If `kind` is omitted, starts all stopped services. */
   async startService(kind?: ServiceKind): Promise<void> {
-    for (const process of [...this.#stopped].filter((each) => each.kind === (kind ?? each.kind))) {
+    for (const process of [...this.#stoppedProcesses].filter((candidate) => candidate.kind === (kind ?? candidate.kind))) {
       await process.start();
-      this.#stopped.delete(process);
+      this.#stoppedProcesses.delete(process);
     }
   }
 
   async start(): Promise<void> {
-    await Promise.all(this.#running.map((process) => process.start()));
+    await Promise.all(this.#runningProcesses.map((process) => process.start()));
   }
 
   async kill(): Promise<void> {
-    await Promise.all(this.#running.map((process) => process.kill()));
+    await Promise.all(this.#runningProcesses.map((process) => process.kill()));
   }
 
   async pause(): Promise<void> {
-    await Promise.all(this.#running.map((process) => process.pause()));
+    await Promise.all(this.#runningProcesses.map((process) => process.pause()));
   }
 
   async unpause(): Promise<void> {
-    await Promise.all(this.#running.map((process) => process.unpause()));
+    await Promise.all(this.#runningProcesses.map((process) => process.unpause()));
   }
 
   async cutOff(): Promise<void> {
-    await this.#broker?.pause();
+    await this.#runningBroker?.pause();
   }
 
   async reconnect(): Promise<void> {
-    await this.#broker?.unpause();
+    await this.#runningBroker?.unpause();
   }
 
-  get #running(): ControlledProcess[] {
-    return this.processes.filter((process) => !this.#stopped.has(process));
+  get #runningProcesses(): ControlledProcess[] {
+    return this.processes.filter((process) => !this.#stoppedProcesses.has(process));
   }
 
-  get #broker(): ControlledProcess | undefined {
-    return this.#running.find(({ kind }) => kind === "broker");
+  get #runningBroker(): ControlledProcess | undefined {
+    return this.#runningProcesses.find(({ kind }) => kind === "broker");
   }
 }

@@ -10,10 +10,10 @@ export interface MemberStatus {
 /**
  * Returns whether a member serves and has caught up with the leader.
  *
- * @param excluded A check that may fail.
+ * @param excludedCheck The name of a `/readyz` check to skip.
  */
-export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
-  const query = excluded === undefined ? "" : `?exclude=${excluded}`;
+export async function isReady(endpoint: string, excludedCheck?: string): Promise<boolean> {
+  const query = excludedCheck === undefined ? "" : `?exclude=${excludedCheck}`;
   const response = await fetch(`${endpoint}/readyz${query}`, {
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
@@ -30,7 +30,7 @@ export async function statusOf(endpoint: string): Promise<MemberStatus> {
   return { memberId: header.member_id, leaderId: leader ?? "0", term: Number(raftTerm ?? 0) };
 }
 
-/** Returns the leases that a member knows. Only the leader knows all that have been acknowledged. */
+/** Returns the ids of the leases that a member knows. Only the leader is sure to know all acknowledged leases. */
 export async function leasesOf(endpoint: string): Promise<bigint[]> {
   const { leases = [] } = (await postJson(endpoint, "lease/leases")) as {
     leases?: { readonly ID: string }[];

@@ -15,22 +15,19 @@ export interface MemberSettings {
   readonly advertisedClientUrl: string;
 }
 
-/**
- * The election timeout. A new leader takes over after 0.5 to 1 s. Less would cause elections on busy
- * machines.
- */
+/** The election timeout of a test cluster. A new leader takes over after 0.5 to 1 s. A shorter timeout would cause spurious elections on busy machines. */
 const ELECTION_TIMEOUT_MS = 500;
 /** The election timeout of a single-member cluster, which need not wait for others. */
 const SINGLE_MEMBER_ELECTION_TIMEOUT_MS = 100;
 const HEARTBEATS_PER_ELECTION = 5;
-const NO_BACKGROUND_WORK = { "ballast-bytes": 0, "corrupt-check-time": 0, "scrub-interval": 0 };
+const NO_BACKGROUND_WORK_FLAGS = { "ballast-bytes": 0, "corrupt-check-time": 0, "scrub-interval": 0 };
 /** How long a service waits for its broker. A test may start a service while its broker is stopped. */
 const BROKER_WAIT_MS = 3_600_000;
 
 /** Returns the arguments of `quorate` for a member that starts fast and does no work in the background. */
 export function memberArguments(settings: MemberSettings): string[] {
   const { name, cluster, dataDir, peerUrls } = settings;
-  const electionMs = electionMsOf(settings);
+  const electionTimeoutMs = electionTimeoutMsOf(settings);
   const flags = {
     name,
     "initial-cluster-token": cluster,
@@ -40,9 +37,9 @@ export function memberArguments(settings: MemberSettings): string[] {
     "initial-advertise-peer-urls": peerUrls.get(name)!,
     "initial-cluster": [...peerUrls].map(([member, url]) => `${member}=${url}`).join(),
     "nats-url": settings.natsUrl,
-    "election-timeout": electionMs,
-    "heartbeat-interval": electionMs / HEARTBEATS_PER_ELECTION,
-    ...NO_BACKGROUND_WORK,
+    "election-timeout": electionTimeoutMs,
+    "heartbeat-interval": electionTimeoutMs / HEARTBEATS_PER_ELECTION,
+    ...NO_BACKGROUND_WORK_FLAGS,
   };
   return commandLine("member", flags);
 }
@@ -51,20 +48,17 @@ export type QuorateService = Exclude<ServiceKind, "broker">;
 
 /** Returns the separate services of a member, without its broker. */
 export function servicesOf(member: string, { backupAgent }: SeparateServicesOptions): QuorateService[] {
-  const always = ["kv-gateway", "raft-node", "watch-fanout"] as const;
-  return backupAgent === true && member === "n1" ? [...always, "backup-agent"] : [...always];
+  const standardServices = ["kv-gateway", "raft-node", "watch-fanout"] as const;
+  return backupAgent === true && member === "n1" ? [...standardServices, "backup-agent"] : [...standardServices];
 }
 
-/**
- * Returns the arguments of `quorate` for a separate service. Each serves its health pages at
- * `listenClientUrl`.
- */
+/** Returns the arguments of `quorate` for a separate service. Each service serves its health endpoints at `listenClientUrl`. */
 export function serviceArguments(kind: QuorateService, settings: MemberSettings): string[] {
   const { name, cluster, listenClientUrl } = settings;
-  const common = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
+  const commonFlags = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
   const metricsFlags = { "listen-metrics-urls": listenClientUrl };
   const memberFlags = {
-    "election-timeout": electionMsOf(settings),
+    "election-timeout": electionTimeoutMsOf(settings),
     "advertise-client-urls": settings.advertisedClientUrl,
   };
   const initialMembers = [...settings.peerUrls.keys()].join();
@@ -72,7 +66,7 @@ export function serviceArguments(kind: QuorateService, settings: MemberSettings)
     "raft-node": {
       ...metricsFlags,
       ...memberFlags,
-      ...NO_BACKGROUND_WORK,
+      ...NO_BACKGROUND_WORK_FLAGS,
       "data-dir": settings.dataDir,
       "initial-cluster": initialMembers,
     },
@@ -80,10 +74,10 @@ export function serviceArguments(kind: QuorateService, settings: MemberSettings)
     "watch-fanout": metricsFlags,
     "backup-agent": metricsFlags,
   };
-  return commandLine(kind, { ...common, ...flagsByKind[kind] });
+  return commandLine(kind, { ...commonFlags, ...flagsByKind[kind] });
 }
 
-function electionMsOf({ peerUrls }: MemberSettings): number {
+function electionTimeoutMsOf({ peerUrls }: MemberSettings): number {
   return peerUrls.size === 1 ? SINGLE_MEMBER_ELECTION_TIMEOUT_MS : ELECTION_TIMEOUT_MS;
 }
 
@@ -91,27 +85,23 @@ function commandLine(command: string, flags: Readonly<Record<string, string | nu
   return [command, ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
 }
 
-/**
- * Returns the configuration of a member's broker. Everybody may use all subjects, so that services under test
- * can also talk to each other over it. The broker that a member starts itself only takes requests to the
- * cluster.
- */
+/** Returns the configuration of a member's NATS broker, with no restrictions on subjects. So the services under test can also use the broker to talk to each other. In contrast, the broker that a member starts by itself accepts only requests to the cluster. */
 export function openBrokerConfig(
   { name, cluster, peerUrls }: Pick<MemberSettings, "name" | "cluster" | "peerUrls">,
   listenUrl: string,
   peerUrl: string,
 ): string {
   const peers = [...peerUrls].flatMap(([member, url]) => (member === name ? [] : [url]));
-  // Clients outside of the containers could not use the addresses that brokers tell them.
+  // The brokers don't advertise their addresses, because clients outside the containers could not reach those addresses.
   return brokerConfig({ name, listenUrl, routes: { cluster, peerUrl, peers, hidesBrokers: true } });
 }
 
 /** Returns the names of `count` members. */
 export function memberNames(count: number): string[] {
-  return Array.from({ length: count }, (_, at) => `n${at + 1}`);
+  return Array.from({ length: count }, (_, index) => `n${index + 1}`);
 }
 
-/** The most members of a test cluster. More don't make a cluster safer, and slow a test machine down. */
+/** The maximum number of members in a test cluster. More members don't make a cluster safer, and slow the test machine down. */
 const MEMBERS_MAX = 7;
 
 /** @throws {TestClusterError} A cluster can't have this many members. */

@@ -1,15 +1,12 @@
 import type { QuorateClient } from "@quorate/client";
 
 /**
- * A cluster for tests, in containers or as processes of this machine. Its members are named n1, n2 and so on,
- * and each has a broker of its own.
+ * A cluster for tests, in containers or as processes of this machine. Its members are named n1, n2 and so on, and each has a broker of its own.
  *
- * A call that causes a failure returns once the failure is in effect, and doesn't wait until the others have
- * a new leader. A call that ends failures returns once these members serve again, or at once if too few
- * members run to serve anybody.
+ * A call that injects a failure returns once the failure is in effect, and doesn't wait until the other members have a new leader. A call that ends failures returns once the affected members serve again, or at once if too few members run for a quorum.
  */
 export interface TestCluster extends AsyncDisposable {
-  /** Returns a client that is connected to all members. It ends with the cluster. */
+  /** Returns a client that is connected to all members. The client is closed when the cluster stops. */
   getClient(): QuorateClient;
 
   /** Returns the cluster's name, which NATS clients need. */
@@ -24,13 +21,13 @@ export interface TestCluster extends AsyncDisposable {
   /** Returns the names of all members. */
   getMembers(): string[];
 
-  /** Waits until a member without a failure leads, and returns its name. */
+  /** Waits until a healthy member is the leader, and returns that member's name. */
   getLeader(): Promise<string>;
 
   /**
-   * Kills the leader, like a crash of its machine. Its data stay.
+   * Kills the leader, like a crash of its machine. The member's data are kept.
    *
-   * @returns Its name.
+   * @returns The name of the killed member.
    */
   killLeader(): Promise<string>;
 
@@ -41,34 +38,32 @@ export interface TestCluster extends AsyncDisposable {
   startMember(name: string): Promise<void>;
 
   /**
-   * Freezes a member, by default the leader. Its connections stay open, and nothing answers.
+   * Freezes a member, by default the leader. The member's connections stay open, but it doesn't respond.
    *
-   * @returns Its name.
+   * @returns The name of the paused member.
    */
   pause(name?: string): Promise<string>;
 
-  /** Lets a paused member go on; all of them without a name. */
+  /** Resumes a paused member. If `name` is omitted, resumes all paused members. */
   unpause(name?: string): Promise<void>;
 
   /**
-   * Partitions a member from all others, by default the leader. etcd clients still reach it, and learn that
-   * it can't serve them. NATS clients of its broker receive nothing until they connect to another one.
+   * Partitions a member from all others, by default the leader. etcd clients still reach the member, and learn that it can't serve them. NATS clients of the member's broker receive nothing until they connect to another broker.
    *
-   * @returns Its name.
+   * @returns The name of the partitioned member.
    */
   partition(name?: string): Promise<string>;
 
-  /** Connects a member with the others again; all of them without a name. */
+  /** Ends the partition of a member. If `name` is omitted, reconnects all partitioned members. */
   reconnect(name?: string): Promise<void>;
 
-  /** Ends all failures. */
+  /** Ends all injected failures. */
   heal(): Promise<void>;
 
   /**
    * Deletes all keys and revokes all leases, for the next test. The cluster must have a leader.
    *
-   * Revisions go on from where they are, and the history stays. Open watches stay open and get the deletions.
-   * Whoever held a lock or a lease has lost it.
+   * The revision is not reset, and the history is kept. Open watches stay open and receive the deletions. Clients lose their locks and leases.
    */
   reset(): Promise<void>;
 
@@ -79,24 +74,15 @@ export interface TestCluster extends AsyncDisposable {
 export type ServiceKind = "broker" | "raft-node" | "kv-gateway" | "watch-fanout" | "backup-agent";
 
 export interface SeparateServicesOptions {
-  /**
-   * Also runs one backup agent, at n1 (false). Its backups end with the cluster, unless `QUORATE_TARGET` is
-   * set.
-   */
+  /** Also runs one backup agent, at member n1. Default: false. The backups are deleted when the cluster stops, unless `QUORATE_TARGET` is set. */
   readonly backupAgent?: boolean | undefined;
 }
 
-/**
- * A cluster of separate services. Each member stands for a machine with a broker, a raft-node, a gateway and
- * a fan-out, and a failure of the member hits them all. Services connect only to the broker of their member.
- */
+/** A cluster of separate services. Each member represents a machine with a broker, a raft-node, a kv-gateway and a watch-fanout, and a failure of the member affects all four. Services connect only to the broker of their member. */
 export interface TestServices extends TestCluster {
-  /**
-   * Stops a service with SIGTERM and waits for its end: that of one member, or else all of this kind. Its
-   * data stay.
-   */
+  /** Stops a service with SIGTERM and waits until it exits. If `member` is omitted, stops all services of this kind. The services' data are kept. */
   stopService(kind: ServiceKind, member?: string): Promise<void>;
 
-  /** Starts a stopped service: that of one member, or else all of this kind. {@link heal} starts them too. */
+  /** Starts a stopped service. If `member` is omitted, starts all stopped services of this kind. {@link heal} also starts stopped services. */
   startService(kind: ServiceKind, member?: string): Promise<void>;
 }

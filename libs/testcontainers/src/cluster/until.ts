@@ -3,18 +3,17 @@ import { TestClusterError } from "./errors";
 const RETRY_MS = 25;
 
 /**
- * Calls `attempt` until it returns something.
+ * Calls `attempt` until it returns a value other than `undefined`.
  *
- * @param what Completes "Waited ... for ".
- * @throws {TestClusterError} It returned `undefined` or rejected for `withinMs`. The cause is the last
- *   failure.
+ * @param description What is being waited for, such as "a leader". The timeout message includes it.
+ * @throws {TestClusterError} No attempt succeeded within `timeoutMs`. The error's cause is the last failure.
  */
 export async function until<T>(
-  what: string,
-  withinMs: number,
+  description: string,
+  timeoutMs: number,
   attempt: () => Promise<T | undefined>,
 ): Promise<T> {
-  const deadline = performance.now() + withinMs;
+  const deadline = performance.now() + timeoutMs;
   let cause: unknown;
   do {
     try {
@@ -26,6 +25,6 @@ export async function until<T>(
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   } while (performance.now() < deadline);
-  const last = cause instanceof Error ? `. The last failure: ${cause.message}` : "";
-  throw new TestClusterError("timeout", `Waited ${withinMs / 1000} s in vain for ${what}${last}`, { cause });
+  const lastFailureText = cause instanceof Error ? `. The last failure: ${cause.message}` : "";
+  throw new TestClusterError("timeout", `Waited ${timeoutMs / 1000} s in vain for ${description}${lastFailureText}`, { cause });
 }

@@ -14,26 +14,26 @@ export class ContainerProcess implements ControlledProcess {
   ) {}
 
   async stop(): Promise<void> {
-    await (await this.#docker()).stop({ t: STOP_GRACE_MS / 1000 });
+    await (await this.#dockerContainer()).stop({ t: STOP_GRACE_MS / 1000 });
   }
 
   async kill(): Promise<void> {
     // Docker refuses to kill a paused container.
     if (this.#pausedBy !== undefined) await this.unpause();
-    await (await this.#docker()).kill();
+    await (await this.#dockerContainer()).kill();
   }
 
   async start(): Promise<void> {
-    await (await this.#docker()).start();
+    await (await this.#dockerContainer()).start();
   }
 
   async pause(): Promise<void> {
-    const container = await this.#docker();
+    const container = await this.#dockerContainer();
     try {
       await container.pause();
       this.#pausedBy = "docker";
     } catch (error) {
-      // On a busy machine with cgroup v1, Docker gives up before all threads have stopped.
+      // On a busy machine with cgroup v1, Docker's pause can time out before all threads have stopped. SIGSTOP is the fallback.
       if (!String(error).includes("unable to freeze")) throw error;
       await container.kill({ signal: "SIGSTOP" });
       this.#pausedBy = "signals";
@@ -42,7 +42,7 @@ export class ContainerProcess implements ControlledProcess {
   }
 
   async unpause(): Promise<void> {
-    const container = await this.#docker();
+    const container = await this.#dockerContainer();
     if (this.#pausedBy === "signals") {
       await this.unpauseChildren?.();
       await container.kill({ signal: "SIGCONT" });
@@ -50,11 +50,11 @@ export class ContainerProcess implements ControlledProcess {
     this.#pausedBy = undefined;
   }
 
-  // Docker's signals reach only the first process of a container.
+  // Subclasses use these hooks to signal child processes, because Docker's signals reach only the main process of a container.
   protected pauseChildren?(): Promise<void>;
   protected unpauseChildren?(): Promise<void>;
 
-  async #docker(): Promise<Container> {
+  async #dockerContainer(): Promise<Container> {
     return (await getContainerRuntimeClient()).container.getById(this.container.getId());
   }
 }

@@ -34,20 +34,20 @@ const DEFAULT_IMAGE = `quorate:${version}`;
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 const NATS_PORT = 4222;
-const BROKER_CONFIG = "/tmp/nats-server.conf";
+const BROKER_CONFIG_PATH = "/tmp/nats-server.conf";
 /** Starts the broker in the background, and then the member. The container exits with the member. */
-const START_SCRIPT = `nats-server -c ${BROKER_CONFIG} & exec quorate "$@"`;
+const START_SCRIPT = `nats-server -c ${BROKER_CONFIG_PATH} & exec quorate "$@"`;
 const DEFAULT_CLUSTER_NAME = "test";
 
-/** What a container needs to know of the others before it starts. */
+/** The names, network and ports of one container, which are decided before any container starts. */
 interface ContainerPlan {
   readonly kind: ControlledProcess["kind"];
-  /** Name of its member. */
+  /** The name of the member that the container belongs to. */
   readonly name: string;
-  /** Host names of all brokers in their network, by the names of their members. */
+  /** The host name of each member's broker in the Docker network, by member name. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /** The host's ports: two for the member, and one for this container's health endpoints. */
+  /** Ports on the host: the member's ports for etcd clients and for NATS, and (`pages`) the port for this container's health endpoints. */
   readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
@@ -62,10 +62,7 @@ export class QuorateContainer extends GenericContainer {
   private clusterName = DEFAULT_CLUSTER_NAME;
   private services: SeparateServicesOptions | undefined;
 
-  /**
-   * @param image The image of Quorate. By default the one of this package's version, as `docker load` names
-   *   it.
-   */
+  /** @param image The Docker image of Quorate. The default is the image with this package's version, under the name that `docker load` gives it. */
   constructor(image: string = DEFAULT_IMAGE) {
     super(image);
     this.withExposedPorts(CLIENT_PORT, NATS_PORT);
@@ -75,25 +72,21 @@ export class QuorateContainer extends GenericContainer {
     this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }));
   }
 
-  /** Sets the number of members (1). Each runs in a container of its own. Three survive the loss of one. */
+  /** Sets the number of members. Default: 1. Each member runs in a container of its own. A cluster of three survives the loss of one member. */
   withMembers(count: number): this {
     checkMemberCount(count);
     this.memberCount = count;
     return this;
   }
 
-  /** Sets the cluster's name, which NATS clients need (test). */
+  /** Sets the cluster's name, which NATS clients need. Default: "test". */
   withClusterName(name: string): this {
     checkClusterName(name);
     this.clusterName = name;
     return this;
   }
 
-  /**
-   * Runs each member as a broker, a raft-node, a gateway and a fan-out, each in a container that a test can
-   * stop. All get the variables of `withEnvironment`. A network alias `store` names the gateways, and
-   * `store-nats` the brokers.
-   */
+  /** Runs each member as a broker, a raft-node, a kv-gateway and a watch-fanout, each in a container that a test can stop. All containers get the variables of `withEnvironment`. If you set a network alias such as `store`, then `store` resolves to the gateways, and `store-nats` to the brokers. */
   withSeparateServices(options: SeparateServicesOptions = {}): this {
     this.services = options;
     return this;
@@ -104,7 +97,7 @@ export class QuorateContainer extends GenericContainer {
     throw new TestClusterError("usage", "Quorate's containers can't be reused. Call reset() between tests.");
   }
 
-  /** @throws {TestClusterError} The image isn't here, or several members would get the same port. */
+  /** @throws {TestClusterError} Docker doesn't have the image, or several members would get the same host port. */
   override async start(): Promise<StartedQuorateContainer> {
     if (this.memberCount > 1 && (this.givenPort(CLIENT_PORT) ?? this.givenPort(NATS_PORT)) !== undefined)
       throw new TestClusterError(
@@ -117,65 +110,62 @@ export class QuorateContainer extends GenericContainer {
         "Separate services have different flags: use withEnvironment in place of withCommand.",
       );
     await this.checkImage();
-    const names = memberNames(this.memberCount);
+    const memberNameList = memberNames(this.memberCount);
     const ownNetwork =
-      (names.length > 1 || this.services !== undefined) && this.networkMode === undefined
+      (memberNameList.length > 1 || this.services !== undefined) && this.networkMode === undefined
         ? await new Network().start()
         : undefined;
-    // Several clusters may share a network.
-    const id = randomBytes(4).toString("hex");
-    const hosts = new Map(names.map((name) => [name, `quorate-${id}-${name}`]));
+    // The host names contain a random id, because several clusters may share a network.
+    const randomClusterId = randomBytes(4).toString("hex");
+    const hosts = new Map(memberNameList.map((name) => [name, `quorate-${randomClusterId}-${name}`]));
     const network = ownNetwork?.getName() ?? this.networkMode;
-    const reserved = new PortReservations();
-    const plans = await this.planContainers(hosts, network, reserved);
-    const starts = await Promise.allSettled(plans.map((plan) => this.startContainerOf(plan)));
-    const started = starts.flatMap((start) => (start.status === "fulfilled" ? [start.value] : []));
+    const reservedPorts = new PortReservations();
+    const plans = await this.planContainers(hosts, network, reservedPorts);
+    const startResults = await Promise.allSettled(plans.map((plan) => this.startContainerOf(plan)));
+    const startedContainers = startResults.flatMap((start) => (start.status === "fulfilled" ? [start.value] : []));
     try {
-      const failure = starts.find((start) => start.status === "rejected");
+      const failure = startResults.find((start) => start.status === "rejected");
       if (failure !== undefined) throw failure.reason;
       const plannedContainers = plans.map(({ kind, name }, index) => ({
         kind,
         name,
-        container: started[index]!,
+        container: startedContainers[index]!,
       }));
-      const members = names.map((name) =>
-        toControlledMember(plannedContainers.filter((each) => each.name === name)),
+      const members = memberNameList.map((name) =>
+        toControlledMember(plannedContainers.filter((planned) => planned.name === name)),
       );
       const controls = await ClusterControls.connect({
         members,
         cluster: this.clusterName,
-        end: async () => reserved[Symbol.dispose](), // StartedQuorateContainer stops the containers
+        end: async () => reservedPorts[Symbol.dispose](), // StartedQuorateContainer stops the containers
       });
-      const [first, ...others] = started;
-      return new StartedQuorateContainer([first!, ...others], controls, ownNetwork, plans);
+      const [firstContainer, ...otherContainers] = startedContainers;
+      return new StartedQuorateContainer([firstContainer!, ...otherContainers], controls, ownNetwork, plans);
     } catch (error) {
-      await Promise.all(started.map((container) => container.stop()));
+      await Promise.all(startedContainers.map((container) => container.stop()));
       await ownNetwork?.stop();
-      reserved[Symbol.dispose]();
+      reservedPorts[Symbol.dispose]();
       throw error;
     }
   }
 
-  /**
-   * Plans the containers and reserves their ports. The first container of each member is the one for etcd
-   * clients.
-   */
+  /** Plans the containers and reserves their host ports. The first container of each member is the one that serves etcd clients. */
   private async planContainers(
     hosts: ContainerPlan["hosts"],
     network: string | undefined,
-    reserved: PortReservations,
+    reservedPorts: PortReservations,
   ): Promise<ContainerPlan[]> {
-    // A port that Docker chooses would be another one after a restart, and the member must know it.
-    const freePort = async (): Promise<number> => (await reserved.reserve(1))[0]!;
+    // Host ports are chosen here rather than by Docker. Docker would assign a different port after a restart, and the member must know its port in order to advertise it.
+    const reserveFreePort = async (): Promise<number> => (await reservedPorts.reserve(1))[0]!;
     const plans: ContainerPlan[] = [];
     for (const name of hosts.keys()) {
-      const clients = this.givenPort(CLIENT_PORT) ?? (await freePort());
-      const nats = this.givenPort(NATS_PORT) ?? (await freePort());
+      const clientPort = this.givenPort(CLIENT_PORT) ?? (await reserveFreePort());
+      const natsPort = this.givenPort(NATS_PORT) ?? (await reserveFreePort());
       const kinds: ContainerPlan["kind"][] =
         this.services === undefined ? ["member"] : [...servicesOf(name, this.services), "broker"];
       for (const kind of kinds) {
-        const pages = kind === kinds[0] ? clients : await freePort();
-        plans.push({ kind, name, hosts, network, ports: { clients, nats, pages } });
+        const healthPort = kind === kinds[0] ? clientPort : await reserveFreePort();
+        plans.push({ kind, name, hosts, network, ports: { clients: clientPort, nats: natsPort, pages: healthPort } });
       }
     }
     return plans;
@@ -188,7 +178,7 @@ export class QuorateContainer extends GenericContainer {
       hostConfig: { ...this.hostConfig },
     });
     if (kind !== "member") {
-      // A fixed port or an alias must lead to the one service that listens there.
+      // Clear the copied ports and aliases: a fixed host port or a network alias must lead only to the service that listens there.
       copy.exposedPorts = [];
       copy.createOpts.ExposedPorts = {};
       copy.hostConfig.PortBindings = {};
@@ -211,9 +201,9 @@ export class QuorateContainer extends GenericContainer {
     const copy = this.copyFor(plan);
     const { host } = (await getContainerRuntimeClient()).info.containerRuntime;
     const peerUrls = new Map([...hosts].map(([member, alias]) => [member, `http://${alias}:${PEER_PORT}`]));
-    const shared = { name, cluster: this.clusterName, peerUrls };
+    const brokerSettings = { name, cluster: this.clusterName, peerUrls };
     const settings = {
-      ...shared,
+      ...brokerSettings,
       dataDir: "/data",
       listenClientUrl: `http://0.0.0.0:${CLIENT_PORT}`,
       natsUrl: `nats://${kind === "member" ? "127.0.0.1" : hosts.get(name)!}:${NATS_PORT}`,
@@ -223,26 +213,24 @@ export class QuorateContainer extends GenericContainer {
       copy.withEnvironment({ QUORATE_TARGET: "/data/backups" });
     if (kind !== "member" && kind !== "broker")
       return copy.withCommand(["quorate", ...serviceArguments(kind, settings)]).start();
-    const config = openBrokerConfig(shared, `nats://0.0.0.0:${NATS_PORT}`, `http://0.0.0.0:${PEER_PORT}`);
-    copy.withCopyContentToContainer([{ content: config, target: BROKER_CONFIG, mode: 0o644 }]);
+    const config = openBrokerConfig(brokerSettings, `nats://0.0.0.0:${NATS_PORT}`, `http://0.0.0.0:${PEER_PORT}`);
+    copy.withCopyContentToContainer([{ content: config, target: BROKER_CONFIG_PATH, mode: 0o644 }]);
     if (kind === "broker")
       return copy
-        .withCommand(["nats-server", "-c", BROKER_CONFIG])
+        .withCommand(["nats-server", "-c", BROKER_CONFIG_PATH])
         .withWaitStrategy(Wait.forLogMessage("Server is ready"))
         .start();
     const flags = [...memberArguments(settings), ...(this.createOpts.Cmd ?? [])];
     return copy.withCommand(["/bin/sh", "-c", START_SCRIPT, "quorate", ...flags]).start();
   }
 
-  /** Returns the port of this machine that `withExposedPorts` has set. */
+  /** Returns the host port that `withExposedPorts` has mapped to this container port, if any. */
   private givenPort(port: number): number | undefined {
-    const mapping = this.exposedPorts.findLast((each) => typeof each === "object" && each.container === port);
+    const mapping = this.exposedPorts.findLast((exposedPort) => typeof exposedPort === "object" && exposedPort.container === port);
     return typeof mapping === "object" ? mapping.host : undefined;
   }
 
-  /**
-   * Checks that Docker has the default image. It is in no registry, so the error of a pull would not help.
-   */
+  /** Checks that Docker has the default image locally. The image is in no registry, so Docker's error from a failed pull would be misleading. */
   private async checkImage(): Promise<void> {
     if (this.imageName.string !== DEFAULT_IMAGE) return;
     const { image } = await getContainerRuntimeClient();

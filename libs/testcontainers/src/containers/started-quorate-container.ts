@@ -25,13 +25,10 @@ export class StartedQuorateContainer extends AbstractStartedContainer implements
     super(containers[0]);
   }
 
-  /**
-   * Returns the container of a member. With separate services, it is that of the member's service of this
-   * kind.
-   */
+  /** Returns the container of a member. With separate services, returns the container of the member's service of this kind. */
   getMemberContainer(name: string, kind: ServiceKind = "raft-node"): StartedTestContainer | undefined {
     return this.containers[
-      this.contents.findIndex((each) => each.name === name && [kind, "member"].includes(each.kind))
+      this.contents.findIndex((content) => content.name === name && [kind, "member"].includes(content.kind))
     ];
   }
 
@@ -107,7 +104,7 @@ export class StartedQuorateContainer extends AbstractStartedContainer implements
   override async restart(options?: Partial<RestartOptions>): Promise<void> {
     await this.controls.heal();
     await Promise.all(this.containers.map((container) => container.restart(options)));
-    await this.controls.heal(); // waits until everybody serves
+    await this.controls.heal(); // waits until all members serve
   }
 
   protected override async containerStopping(): Promise<void> {

@@ -3,15 +3,14 @@ import { findNatsServer, findProgram, pathDirectories } from "@quorate/programs"
 import { TestClusterError } from "../cluster/errors";
 
 /**
- * Returns the path of the program `quorate`: from the dependencies of the project in this directory or of
- * this package, else from the PATH.
+ * Returns the path of the program `quoratePath`. Looks in `node_modules/.bin` of `directory`, of this package and of their parent directories, and then in the PATH.
  *
- * @throws {TestClusterError} It isn't installed.
+ * @throws {TestClusterError} The program isn't installed.
  */
 export function findQuorate(directory = process.cwd(), path = process.env["PATH"] ?? ""): string {
-  // A bundle that is an ES module doesn't know its directory.
-  const projects = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParents);
-  const directories = projects.map((project) => join(project, "node_modules/.bin"));
+  // `__dirname` is undefined if this code is bundled as an ES module.
+  const projectDirectories = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParentDirectories);
+  const directories = projectDirectories.map((project) => join(project, "node_modules/.bin"));
   const program = findProgram("quorate", [...directories, ...pathDirectories(path)]);
   if (program !== undefined) return program;
   throw new TestClusterError(
@@ -22,12 +21,12 @@ export function findQuorate(directory = process.cwd(), path = process.env["PATH"
 }
 
 /**
- * Returns the path of `nats-server`. It may come with `quorate`, in the same directory.
+ * Returns the path of `nats-server`, which may be installed in the same directory as the program `quoratePath`.
  *
- * @throws {TestClusterError} It isn't installed.
+ * @throws {TestClusterError} `nats-server` isn't installed.
  */
-export function findBroker(quorate: string): string {
-  const program = findNatsServer(dirname(quorate));
+export function findBroker(quoratePath: string): string {
+  const program = findNatsServer(dirname(quoratePath));
   if (program !== undefined) return program;
   throw new TestClusterError(
     "start",
@@ -36,7 +35,7 @@ export function findBroker(quorate: string): string {
   );
 }
 
-function withParents(directory: string): string[] {
+function withParentDirectories(directory: string): string[] {
   const parent = dirname(directory);
-  return parent === directory ? [directory] : [directory, ...withParents(parent)];
+  return parent === directory ? [directory] : [directory, ...withParentDirectories(parent)];
 }

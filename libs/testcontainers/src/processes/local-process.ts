@@ -5,7 +5,7 @@ import { STOP_GRACE_MS, type ControlledProcess } from "../cluster/controlled-mem
 import { TestClusterError } from "../cluster/errors";
 
 export interface LocalProcessOptions {
-  /** Name of its member. */
+  /** The name of the member that the process belongs to. */
   readonly name: string;
   readonly env: NodeJS.ProcessEnv;
   /** The directory of the whole cluster. */
@@ -14,7 +14,7 @@ export interface LocalProcessOptions {
 
 const LOG_LINES_SHOWN = 10;
 
-/** A local process. It never outlives the test process, whose exit also deletes the cluster's directory. */
+/** A process of a test cluster on this machine. When the test process exits, this process is killed and the cluster's directory is deleted. */
 export class LocalProcess implements ControlledProcess {
   readonly member: string;
   readonly #logFile: string;

@@ -22,15 +22,13 @@ import { findBroker, findQuorate } from "./find-programs";
 import { LocalProcess } from "./local-process";
 
 export interface TestClusterOptions {
-  /** Number of members (1). Three survive the loss of one, and take longer to start. */
+  /** The number of members. Default: 1. A cluster of three survives the loss of one member, and takes longer to start. */
   readonly members?: number | undefined;
-  /** Name of the cluster, which NATS clients need (test). */
+  /** The cluster's name, which NATS clients need. Default: "test". */
   readonly cluster?: string | undefined;
   /** Options of `quorate member`, or of all services: `{ QUORATE_EVENT_SUBJECTS: "on" }`. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
-  /**
-   * Path of the program `quorate`. By default the one of this project's dependencies, else the installed one.
-   */
+  /** The path of the program `quorate`. By default it is looked up in this project's dependencies, and then in the PATH. */
   readonly program?: string | undefined;
 }
 
@@ -41,22 +39,22 @@ const START_TIMEOUT_MS = 60_000;
 const HOST = "127.0.0.1";
 
 /**
- * Starts a cluster of processes on this machine, without Docker. They end with this process, however it ends.
+ * Starts a cluster of processes on this machine, without Docker. The processes never outlive the calling process, even if it crashes.
  *
  * @throws {TestClusterError} `quorate` or `nats-server` isn't installed, or a member doesn't start.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   refuseUnknownOptions(options, OPTION_NAMES);
-  return start(options, undefined);
+  return startProcesses(options, undefined);
 }
 
 /** Like {@link startTestCluster}, but each service is a process of its own, which a test can stop. */
 export async function startTestServices(options: TestServicesOptions = {}): Promise<TestServices> {
   refuseUnknownOptions(options, [...OPTION_NAMES, "backupAgent"]);
-  return start(options, options);
+  return startProcesses(options, options);
 }
 
-async function start(
+async function startProcesses(
   options: TestClusterOptions,
   services: SeparateServicesOptions | undefined,
 ): Promise<ClusterControls> {
@@ -67,11 +65,11 @@ async function start(
   const names = memberNames(count);
   const reservedPorts = new PortReservations();
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
-  const target = services && { QUORATE_TARGET: join(directory, "backups") };
-  const env = { ...withoutClusterVariables(process.env), ...target, ...options.environment };
+  const backupTargetEnv = services && { QUORATE_TARGET: join(directory, "backups") };
+  const env = { ...withoutClusterVariables(process.env), ...backupTargetEnv, ...options.environment };
   let processes: readonly LocalProcess[] = [];
   const cleanUp = async (): Promise<void> => {
-    await Promise.all(processes.map((each) => each.kill()));
+    await Promise.all(processes.map((localProcess) => localProcess.kill()));
     await rm(directory, { recursive: true, force: true });
     reservedPorts[Symbol.dispose]();
   };
@@ -80,7 +78,7 @@ async function start(
       { names, cluster, program, natsServer, env, folder: directory, services },
       reservedPorts,
     );
-    await Promise.all(processes.map((each) => each.start()));
+    await Promise.all(processes.map((localProcess) => localProcess.start()));
     await untilStarted(processes);
     const members = names.map(
       (name) =>
@@ -115,22 +113,22 @@ interface ClusterPlan {
 
 async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations): Promise<LocalProcess[]> {
   const { cluster, program, env, folder: directory, services } = plan;
-  const freeUrl = async (scheme = "http"): Promise<string> =>
+  const reserveUrl = async (scheme = "http"): Promise<string> =>
     `${scheme}://${HOST}:${(await reservedPorts.reserve(1))[0]!}`;
   const peerUrls = new Map<string, string>();
-  for (const name of plan.names) peerUrls.set(name, await freeUrl());
+  for (const name of plan.names) peerUrls.set(name, await reserveUrl());
   const processes: LocalProcess[] = [];
   for (const [name, peerUrl] of peerUrls) {
-    const natsUrl = await freeUrl("nats");
-    const advertisedClientUrl = await freeUrl();
-    const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(directory, name) };
+    const natsUrl = await reserveUrl("nats");
+    const advertisedClientUrl = await reserveUrl();
+    const commonSettings = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(directory, name) };
     const processOptions = { name, env, folder: directory };
-    const config = join(directory, `${name}-broker.conf`);
-    writeFileSync(config, openBrokerConfig(shared, natsUrl, peerUrl));
-    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", config], processOptions));
+    const brokerConfigPath = join(directory, `${name}-broker.conf`);
+    writeFileSync(brokerConfigPath, openBrokerConfig(commonSettings, natsUrl, peerUrl));
+    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", brokerConfigPath], processOptions));
     for (const kind of services === undefined ? (["member"] as const) : servicesOf(name, services)) {
-      const url = kind === "member" || kind === "kv-gateway" ? advertisedClientUrl : await freeUrl();
-      const settings = { ...shared, listenClientUrl: url };
+      const url = kind === "member" || kind === "kv-gateway" ? advertisedClientUrl : await reserveUrl();
+      const settings = { ...commonSettings, listenClientUrl: url };
       const args = kind === "member" ? memberArguments(settings) : serviceArguments(kind, settings);
       processes.push(new LocalProcess(kind, url, [program, ...args], processOptions));
     }
@@ -148,9 +146,9 @@ function withoutClusterVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 async function untilStarted(processes: readonly LocalProcess[]): Promise<void> {
   for (const { kind, member, url } of processes) {
-    if (kind === "broker") continue; // the other services are ready only once their broker is
+    if (kind === "broker") continue; // no need to wait: the other services become ready only after their broker
     await until(`the ${kind} of ${member} to serve`, START_TIMEOUT_MS, async () => {
-      for (const each of processes) each.checkRunning();
+      for (const localProcess of processes) localProcess.checkRunning();
       return (await isReady(url)) || undefined;
     });
   }

@@ -12,18 +12,16 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
  * the parts with ordinary requests.
  */
 
-/** Matches the value of the fragment header that announces a deferred response: `held <bytes>`. */
+/** Matches the value of the fragment header that announces a deferred response (a large response that the requester fetches in parts): `held <bytes>`. */
 const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
 
-const PACE = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
+const TRANSFER_WINDOW_OPTIONS = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
 const ATTEMPTS_MAX = 4;
-/** How long the sender keeps the response without a request for a part. */
+/** The sender discards a deferred response if no part of it is requested for this long. */
 const FORGET_AFTER_MS = 30_000;
 
-/**
- * Returns the size of the deferred response that `headers` announce, or `undefined` if they announce none.
- */
+/** If `headers` announce a deferred response (a large response that the requester fetches in parts), returns its size. Otherwise returns `undefined`. */
 export function deferredResponseSize(headers: Headers | undefined): number | undefined {
   const match = DEFERRED_ANNOUNCEMENT.exec(headers?.[FRAGMENT_HEADER] ?? "");
   return match === null ? undefined : Number(match[1]);
@@ -33,9 +31,9 @@ export function deferredResponseHeaders(bytes: number): Headers {
   return { [FRAGMENT_HEADER]: `held ${bytes}` };
 }
 
-/** The source of the parts of a deferred response. */
+/** Supplies the parts of a deferred response: a large response that the requester fetches part by part. */
 export interface DeferredParts {
-  /** @param start The position of the part, as the requester has sent it. */
+  /** @param start The byte offset of the part. It comes from the requester, and has not been validated. */
   readPart(start: number, send: (part: Uint8Array) => void): void;
   close?(): void;
 }
@@ -49,11 +47,11 @@ export function splitIntoParts(payload: ByteSource, partBytes: number): Deferred
   };
 }
 
-/** The sender's side: serves the parts of a response. */
+/** The sender's side of a deferred response: serves each part of a large response when the requester asks for it. */
 export class ResponsePartServer {
   #expiryTimer: Timer | undefined;
 
-  /** @param forget Called once, when no more requests come. */
+  /** @param forget Called once, when no part has been requested for `FORGET_AFTER_MS`. */
   constructor(
     private readonly options: {
       readonly parts: DeferredParts;
@@ -67,12 +65,12 @@ export class ResponsePartServer {
     this.#restartExpiryTimer();
   }
 
-  /** The message contains the position of the requested part. */
-  readonly receive = ({ payload: from, reply }: InboundMessage): void => {
+  /** Handles a request for a part. The request's payload is the part's byte offset, in decimal. */
+  readonly receive = ({ payload: encodedOffset, reply }: InboundMessage): void => {
     const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#restartExpiryTimer();
-    parts.readPart(Number(decodeUtf8(from)), (part) => this.link.send(reply, part, undefined, undefined));
+    parts.readPart(Number(decodeUtf8(encodedOffset)), (part) => this.link.send(reply, part, undefined, undefined));
   };
 
   close(): void {
@@ -94,49 +92,49 @@ type SendRequest = (
 ) => void;
 
 /**
- * The requester's side: fetches a response of `bytes` bytes from its sender.
+ * The requester's side of a deferred response: fetches a large response of `bytes` bytes from its sender, part by part.
  *
- * @param settled Called once: with the whole response, or with `undefined` if it can't be fetched.
+ * @param onSettled Called once: with the whole response, or with `undefined` if it can't be fetched.
  */
 export function fetchDeferredResponse(
   { subject, bytes }: { readonly subject: string; readonly bytes: number },
   sendRequest: SendRequest,
   clock: Clock,
-  settled: (payload: Uint8Array | undefined) => void,
+  onSettled: (payload: Uint8Array | undefined) => void,
 ): void {
   const payload = new Uint8Array(bytes);
   let requestedBytes = 0;
   let receivedBytes = 0;
   let partBytes = 0;
-  let isOver = false;
-  const pace = new TransferWindow(PACE, clock);
-  const end = (result: Uint8Array | undefined): void => {
-    if (isOver) return;
-    isOver = true;
-    settled(result);
+  let isSettled = false;
+  const transferWindow = new TransferWindow(TRANSFER_WINDOW_OPTIONS, clock);
+  const settle = (result: Uint8Array | undefined): void => {
+    if (isSettled) return;
+    isSettled = true;
+    onSettled(result);
   };
   const fillWindow = (): void => {
     // The sender chooses the size of the parts, so it is known only after the first one.
-    const windowEnd = partBytes === 0 ? 1 : Math.min(bytes, receivedBytes + pace.window * partBytes);
+    const windowEnd = partBytes === 0 ? 1 : Math.min(bytes, receivedBytes + transferWindow.window * partBytes);
     for (; requestedBytes < windowEnd; requestedBytes += partBytes || bytes) requestPart(requestedBytes, 1);
   };
-  const requestPart = (from: number, attempt: number): void =>
+  const requestPart = (offset: number, attempt: number): void =>
     sendRequest(
       subject,
-      utf8(String(from)),
-      { timeoutMs: pace.timeoutMs },
-      pace.timed((result) => {
-        if (isOver) return;
+      utf8(String(offset)),
+      { timeoutMs: transferWindow.timeoutMs },
+      transferWindow.timed((result) => {
+        if (isSettled) return;
         if (result.kind !== "answer") {
-          return attempt < ATTEMPTS_MAX ? requestPart(from, attempt + 1) : end(undefined);
+          return attempt < ATTEMPTS_MAX ? requestPart(offset, attempt + 1) : settle(undefined);
         }
-        payload.set(result.payload, from);
+        payload.set(result.payload, offset);
         receivedBytes += result.payload.length;
         if (partBytes === 0) {
           partBytes = result.payload.length;
           requestedBytes = partBytes;
         }
-        if (receivedBytes === bytes) end(payload);
+        if (receivedBytes === bytes) settle(payload);
         else fillWindow();
       }),
     );

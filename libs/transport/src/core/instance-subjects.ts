@@ -1,16 +1,9 @@
 /**
- * Gives one instance of a service subjects of its own, beside those of its queue group. `InstanceChoice` is
- * the client's side.
+ * Gives one instance of a service its own subjects ("instance subjects"), besides the subjects of its queue group. `InstanceChoice` is the client's side.
  *
- * The obvious subject, with the id of the instance in it, would need new permissions and imports in the
- * brokers of users. It would also get around a rule that forbids a user one method. So an instance subject
- * lies in the inbox of the instance, where every application may send the parts of a large request. It stands
- * for one subject of the group, and ends with a secret. The instance reveals it only in its response to a
- * probe on that subject of the group. So the broker's permissions still decide who may call what.
+ * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It would also bypass a broker rule that forbids a user one method. So an instance subject lies in the instance's inbox, where every application may already send the parts of a large request. Each instance subject stands for one subject of the queue group, and ends with a secret. The instance reveals the secret only in its response to a probe on that group subject. So the broker's permissions still decide who may call what.
  *
- * Secrets expire, so that a permission which is revoked ends here too. Other users may be able to read a
- * response, as with NATS's usual inbox `_INBOX`. So a probe brings a random mask, which only the service
- * sees, and the response has the secret only under that mask.
+ * Secrets expire, so that a revoked permission also ends access to the instance subject. Other users may be able to read a response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only the service sees, and the response contains the secret XORed with that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -18,26 +11,23 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/**
- * The header of an instance's response to a probe: its state, its subject and the number of its connection.
- * Or {@link GONE}.
- */
+/** The header with which a service instance responds to a client's probe. The value has the instance's state, its private subject and its connection number. The value is {@link GONE} if the private subject is no longer valid. */
 export const INSTANCE_HEADER = "Quorate-Instance";
-/** The instance subject has expired, or its service has stopped. The request was not carried out. */
+/** The value of the instance header if a service instance's private subject has expired, or the service has stopped. The request was not executed. */
 export const GONE = "gone";
 
 const MASK_HEADER = "Quorate-Instance-Mask";
 const SECRET_BYTES = 12;
 /** A secret or a mask, in hexadecimal, at the end of a text. */
-const SECRET = /[0-9a-f]{24}$/;
-/** A probe gets a new subject after this time. A subject works for twice as long. */
-const RENEW_MS = 10_000;
+const TRAILING_SECRET = /[0-9a-f]{24}$/;
+/** After this time, a service instance issues a new private subject to probing clients. Each subject stays valid for twice this time. */
+const SUBJECT_RENEWAL_MS = 10_000;
 /**
  * How many reply subjects are remembered to detect duplicates. A duplicate follows its original within
  * milliseconds.
  */
 const REMEMBERED_REPLIES = 4096;
-/** Stands for the dots of the group's subject, because the permissions allow only one token. */
+/** Replaces the dots of a queue group's subject when that subject is embedded in an instance subject, because the broker's permissions allow only one token there. */
 const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
@@ -49,7 +39,7 @@ export function groupSubjectOf(subject: string): string | undefined {
   return INSTANCE_SUBJECT.exec(subject)?.[1]!.replaceAll(DOT_SUBSTITUTE, ".");
 }
 
-/** What an instance reports in its response to a probe. */
+/** What a service instance reports about itself when a client probes it. */
 export interface InstanceInfo {
   readonly state: InstanceState;
   readonly subject: string;
@@ -59,7 +49,7 @@ export interface InstanceInfo {
 
 export interface Probe {
   readonly headers: Headers;
-  /** Reads the headers of its response. Returns `undefined` for a release without instance subjects. */
+  /** Parses the headers of the probe's response. Returns `undefined` if the responder is an older release without instance subjects. */
   readonly read: (response: Headers | undefined) => InstanceInfo | undefined;
 }
 
@@ -68,54 +58,54 @@ export function newProbe(): Probe {
   return {
     headers: { ...ECHO_HEADERS, [MASK_HEADER]: mask },
     read: (response) => {
-      const [state, masked = "", connection = ""] = response?.[INSTANCE_HEADER]?.split(" ") ?? [];
-      if (groupSubjectOf(masked) === undefined) return undefined;
-      const subject = toggleMask(masked, mask);
+      const [state, maskedSubject = "", connection = ""] = response?.[INSTANCE_HEADER]?.split(" ") ?? [];
+      if (groupSubjectOf(maskedSubject) === undefined) return undefined;
+      const subject = toggleMask(maskedSubject, mask);
       return { state: state === "ready" || state === "spread" ? state : "unready", subject, connection };
     },
   };
 }
 
-/** Returns the mask of a probe, or `undefined` for any other message. */
+/** If the message is a client's probe, returns the random mask with which the response must XOR the secret. Otherwise returns `undefined`. */
 function readProbeMask({ headers }: LinkMessage): string | undefined {
-  return isEcho(headers) ? SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
+  return isEcho(headers) ? TRAILING_SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
 }
 
 function newSecret(): string {
   return randomBytes(SECRET_BYTES).toString("hex");
 }
 
-/** Hides the secret at the end of `subject` by XOR, or shows it again. */
+/** XORs the secret at the end of `subject` with `mask`. Applying the same mask again restores the secret. */
 function toggleMask(subject: string, mask: string): string {
-  return subject.replace(SECRET, (secret) =>
+  return subject.replace(TRAILING_SECRET, (secret) =>
     (BigInt(`0x${secret}`) ^ BigInt(`0x${mask}`)).toString(16).padStart(secret.length, "0"),
   );
 }
 
-/** A subscription of a service for which instance subjects are issued. */
-interface Registration {
+/** A service's queue group subscription, for which this instance issues private subjects (instance subjects) to clients. */
+interface ServiceRegistration {
   readonly options: InstanceOptions;
   readonly receive: LinkReceiver;
-  /** The last two tokens of the instance subjects, by the subject of the group. The newest comes first. */
+  /** For each subject of the queue group, the suffixes of its two most recently issued instance subjects, newest first. */
   readonly tokens: Map<string, readonly string[]>;
 }
 
 /** An instance subject that was given to clients. */
 interface IssuedSubject {
-  readonly registration: Registration;
+  readonly registration: ServiceRegistration;
   readonly groupSubject: string;
   readonly at: Instant;
   readonly connection: number;
 }
 
-/** The instance subjects of one connection. */
+/** Issues and serves the instance subjects of one connection: private subjects with which clients address this instance of a service rather than its queue group. */
 export class InstanceSubjects {
-  /** The valid instance subjects, by their last two tokens. */
-  readonly #issued = new Map<string, IssuedSubject>();
-  /** The reply subjects of the latest requests. Each request has its own. */
-  #replies = new Set<string>();
-  #earlierReplies = new Set<string>();
-  #connection = 0;
+  /** The valid instance subjects, keyed by the part that follows the inbox prefix. */
+  readonly #issuedSubjects = new Map<string, IssuedSubject>();
+  /** The reply subjects of the latest requests, for detecting duplicates. Each request has a unique reply subject. */
+  #recentReplySubjects = new Set<string>();
+  #olderReplySubjects = new Set<string>();
+  #connectionNumber = 0;
 
   constructor(
     private readonly link: BrokerLink,
@@ -124,15 +114,16 @@ export class InstanceSubjects {
   ) {}
 
   /**
-   * @param receive Gets the requests to instance subjects, as if they had come on the subject of the group.
-   * @returns Its `receiveFromGroup` must see each message of the group first. It returns true if that was a
-   *   probe.
+   * Starts to issue instance subjects for a service's queue group subscription.
+   *
+   * @param receive Receives the requests to instance subjects, as if they had arrived on the queue group's subject.
+   * @returns A subscription. The caller must pass each message of the queue group to its `receiveFromGroup` first, which returns true if the message was a probe and has been answered.
    */
   serve(
     options: InstanceOptions,
     receive: LinkReceiver,
   ): Subscription & { readonly receiveFromGroup: (message: LinkMessage) => boolean } {
-    const registration: Registration = { options, receive, tokens: new Map() };
+    const registration: ServiceRegistration = { options, receive, tokens: new Map() };
     return {
       receiveFromGroup: (message) => {
         const mask = options.subjects.includes(message.subject) ? readProbeMask(message) : undefined;
@@ -141,35 +132,31 @@ export class InstanceSubjects {
         return mask !== undefined;
       },
       unsubscribe: () => {
-        for (const token of [...registration.tokens.values()].flat()) this.#issued.delete(token);
+        for (const token of [...registration.tokens.values()].flat()) this.#issuedSubjects.delete(token);
       },
     };
   }
 
-  /**
-   * Called when the connection breaks. Requests and responses may be lost with it, and their clients would
-   * wait for their timeouts. So the present subjects count as unready from now on, and clients treat the next
-   * ones as those of another instance.
-   */
+  /** Called when the connection to the broker breaks. Requests and responses may be lost with the connection, and their clients would wait until their timeouts. So the instance subjects issued so far report "unready" from now on, and clients treat subjects issued later as belonging to a different instance. */
   disconnected(): void {
-    this.#connection += 1;
+    this.#connectionNumber += 1;
   }
 
-  /** Handles a message to `<inbox>.<token>` that nothing else takes. */
+  /** Handles a message to `<inbox>.<token>` that matches no other receiver, and so may be a request to an instance subject. */
   receive(token: string, message: LinkMessage): void {
-    // A duplicate must not get the response "gone" either, or its client would send the request again.
+    // A duplicate is dropped even if its subject has expired. The response "gone" would make the client resend a request that was already executed.
     if (this.#isDuplicate(message)) return;
-    const issued = this.#issued.get(token);
-    if (issued === undefined || this.clock.now() - issued.at >= 2 * RENEW_MS) {
+    const issuedSubject = this.#issuedSubjects.get(token);
+    if (issuedSubject === undefined || this.clock.now() - issuedSubject.at >= 2 * SUBJECT_RENEWAL_MS) {
       if (groupSubjectOf(message.subject) !== undefined) this.#respond(message, { [INSTANCE_HEADER]: GONE });
       return;
     }
     const { payload, headers, reply, isLasting } = message;
-    const request = { subject: issued.groupSubject, payload, headers, reply, isLasting, noResponders: false };
+    const request = { subject: issuedSubject.groupSubject, payload, headers, reply, isLasting, noResponders: false };
     const mask = readProbeMask(message);
     if (mask !== undefined) return this.#respondToProbe(request, mask, token);
-    if (reply !== undefined) this.#remember(reply);
-    issued.registration.receive(request);
+    if (reply !== undefined) this.#rememberReplySubject(reply);
+    issuedSubject.registration.receive(request);
   }
 
   /**
@@ -177,35 +164,35 @@ export class InstanceSubjects {
    * deliver it to an inbox on several paths. A write must not take effect twice.
    */
   #isDuplicate({ reply = "" }: LinkMessage): boolean {
-    return this.#replies.has(reply) || this.#earlierReplies.has(reply);
+    return this.#recentReplySubjects.has(reply) || this.#olderReplySubjects.has(reply);
   }
 
-  #remember(reply: string): void {
-    if (this.#replies.size === REMEMBERED_REPLIES) {
-      this.#earlierReplies = this.#replies;
-      this.#replies = new Set();
+  #rememberReplySubject(reply: string): void {
+    if (this.#recentReplySubjects.size === REMEMBERED_REPLIES) {
+      this.#olderReplySubjects = this.#recentReplySubjects;
+      this.#recentReplySubjects = new Set();
     }
-    this.#replies.add(reply);
+    this.#recentReplySubjects.add(reply);
   }
 
-  #currentToken(registration: Registration, groupSubject: string): string {
-    const at = this.clock.now();
-    const [newest, expired] = registration.tokens.get(groupSubject) ?? [];
-    const issued = this.#issued.get(newest ?? "");
-    const connection = this.#connection;
-    if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
+  #currentToken(registration: ServiceRegistration, groupSubject: string): string {
+    const now = this.clock.now();
+    const [newestToken, olderToken] = registration.tokens.get(groupSubject) ?? [];
+    const issuedSubject = this.#issuedSubjects.get(newestToken ?? "");
+    const connection = this.#connectionNumber;
+    if (issuedSubject?.connection === connection && now - issuedSubject.at < SUBJECT_RENEWAL_MS) return newestToken!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
-    if (expired !== undefined) this.#issued.delete(expired);
-    this.#issued.set(token, { registration, groupSubject, at, connection });
-    registration.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
+    if (olderToken !== undefined) this.#issuedSubjects.delete(olderToken);
+    this.#issuedSubjects.set(token, { registration, groupSubject, at: now, connection });
+    registration.tokens.set(groupSubject, newestToken === undefined ? [token] : [token, newestToken]);
     return token;
   }
 
   #respondToProbe(probe: LinkMessage, mask: string, token: string): void {
-    const { connection, registration } = this.#issued.get(token)!;
-    const state = connection === this.#connection ? registration.options.state() : "unready";
-    const instance = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
-    this.#respond(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
+    const { connection, registration } = this.#issuedSubjects.get(token)!;
+    const state = connection === this.#connectionNumber ? registration.options.state() : "unready";
+    const instanceHeaderValue = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
+    this.#respond(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instanceHeaderValue });
   }
 
   #respond({ reply, subject }: LinkMessage, headers: Headers): void {

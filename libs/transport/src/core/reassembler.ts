@@ -8,10 +8,7 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /**
-   * The memory limit for all incomplete messages together. Above it, the sender that uses the most memory
-   * loses its oldest message.
-   */
+  /** The memory limit for all incomplete messages together. When it is exceeded, the oldest message of the sender that uses the most memory is dropped. */
   readonly bytesMax: number;
 }
 
@@ -25,10 +22,7 @@ export interface PartialRequest {
 
 /** The memory budget that fragmented requests share with the other incomplete requests of a process. */
 export interface RequestMemoryBudget {
-  /**
-   * Counts `addedBytes` that have just arrived, which makes `bytes` in all. It may give up this request, or
-   * others.
-   */
+  /** Charges a request for `addedBytes` that have just arrived. `bytes` is the request's new total. If the budget is exceeded, this request or other requests may be dropped. */
   hold(request: PartialRequest, bytes: number, addedBytes: number): void;
   release(request: PartialRequest): void;
 }
@@ -40,9 +34,9 @@ export interface ReassemblerDependencies {
 }
 
 /** The estimated memory of the objects that track one message. */
-const OVERHEAD_BYTES = 1024;
+const MESSAGE_OVERHEAD_BYTES = 1024;
 
-interface Sender {
+interface SenderState {
   /** The sender's incomplete messages, ordered by the arrival of their first part. */
   readonly incomplete: Set<IncompleteMessage>;
   bytes: number;
@@ -51,10 +45,10 @@ interface Sender {
 /** A message with missing parts. */
 class IncompleteMessage implements PartialRequest {
   readonly host: string;
-  /** The memory that the message really uses. The rest of `payload` takes no memory until it is written. */
-  arrivedBytes = OVERHEAD_BYTES;
+  /** The memory that the message really uses: the parts that have arrived, plus overhead. The unwritten pages of `payload` take no physical memory. */
+  arrivedBytes = MESSAGE_OVERHEAD_BYTES;
   deadline: Instant = Infinity;
-  /** From the first part; the other parts don't contain these fields. */
+  /** `subject`, `reply` and `headers` are copied from the first part, because the other parts don't contain them. */
   subject = "";
   reply: string | undefined = undefined;
   headers: Headers | undefined = undefined;
@@ -83,10 +77,7 @@ class IncompleteMessage implements PartialRequest {
     return fragment.total === total && fragment.bytes === bytes && fragment.crc32 === checksum;
   }
 
-  /**
-   * Parts may arrive in any order and more than once. All but the last have the same size, so the last one's
-   * position follows from the total size.
-   */
+  /** Copies a part into the payload. Parts may arrive in any order and more than once. All parts except the last have the same size, and the last part's offset follows from the total size. */
   add({ part, total, bytes }: Fragment, payload: Uint8Array): void {
     if (this.#hasPart[part] === 1) return;
     const offset = part === total - 1 ? bytes - payload.length : part * payload.length;
@@ -102,11 +93,11 @@ class IncompleteMessage implements PartialRequest {
  * like messages that a broker loses.
  */
 export class Reassembler {
-  readonly #incomplete = new Map<string, IncompleteMessage>();
-  readonly #senders = new Map<string, Sender>();
+  readonly #incompleteMessages = new Map<string, IncompleteMessage>();
+  readonly #senders = new Map<string, SenderState>();
   readonly #deadlines: DeadlineTimer;
-  #bytes = 0;
-  #dropped = 0;
+  #allocatedBytes = 0;
+  #droppedCount = 0;
 
   constructor(
     private readonly options: ReassemblerOptions,
@@ -117,20 +108,20 @@ export class Reassembler {
 
   /** The memory used by incomplete messages. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#allocatedBytes;
   }
 
-  /** The number of messages dropped since the start: late, too large, corrupt, or replaced by others. */
+  /** The number of messages dropped since the start, because they timed out, were too large or corrupt, or were evicted for lack of memory. */
   get dropped(): number {
-    return this.#dropped;
+    return this.#droppedCount;
   }
 
   /**
-   * Adds a copy of one part.
+   * Copies one part into its incomplete message.
    *
    * @param scope Separates receivers that get the same parts, such as two subscriptions of one client.
    * @param budget The memory budget, if the message is a request.
-   * @returns The complete message if this was its last missing part. Its payload has its own memory.
+   * @returns The complete message if this was its last missing part. The caller may keep the message's payload.
    */
   add(
     scope: string,
@@ -138,42 +129,42 @@ export class Reassembler {
     message: InboundMessage,
     budget?: RequestMemoryBudget,
   ): InboundMessage | undefined {
-    const incomplete = this.#findOrCreate(`${scope} ${fragment.id}`, fragment, budget);
-    if (incomplete === undefined) return undefined;
+    const partialMessage = this.#findOrCreate(`${scope} ${fragment.id}`, fragment, budget);
+    if (partialMessage === undefined) return undefined;
     if (fragment.part === 0) {
-      incomplete.subject = message.subject;
-      incomplete.reply = message.reply;
-      incomplete.headers = withoutFragment(message.headers);
+      partialMessage.subject = message.subject;
+      partialMessage.reply = message.reply;
+      partialMessage.headers = withoutFragment(message.headers);
     }
-    incomplete.add(fragment, message.payload);
-    if (!incomplete.complete) {
+    partialMessage.add(fragment, message.payload);
+    if (!partialMessage.complete) {
       // Each part restarts the timeout, because a large message may take long on a slow connection.
-      incomplete.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
-      this.#deadlines.fireBy(incomplete.deadline);
+      partialMessage.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
+      this.#deadlines.fireBy(partialMessage.deadline);
       const addedBytes = message.payload.length + encodedHeaderSize(message.headers);
       if (budget !== undefined) {
-        incomplete.arrivedBytes += addedBytes;
-        budget.hold(incomplete, incomplete.arrivedBytes, addedBytes);
+        partialMessage.arrivedBytes += addedBytes;
+        budget.hold(partialMessage, partialMessage.arrivedBytes, addedBytes);
       }
-      while (this.#bytes > this.options.bytesMax) this.#oldestOfLargestSender().giveUp();
+      while (this.#allocatedBytes > this.options.bytesMax) this.#oldestOfLargestSender().giveUp();
       return undefined;
     }
-    this.#remove(incomplete);
-    if (crc32(incomplete.payload) !== fragment.crc32) {
-      this.#dropped += 1;
+    this.#remove(partialMessage);
+    if (crc32(partialMessage.payload) !== fragment.crc32) {
+      this.#droppedCount += 1;
       return undefined;
     }
-    const { subject, reply, headers, payload } = incomplete;
+    const { subject, reply, headers, payload } = partialMessage;
     return { subject, reply, headers, payload, isLasting: true };
   }
 
   /** True if more parts of this message are expected. */
   awaits(scope: string, { id }: Fragment): boolean {
-    return this.#incomplete.has(`${scope} ${id}`);
+    return this.#incompleteMessages.has(`${scope} ${id}`);
   }
 
   close(): void {
-    for (const incomplete of this.#incomplete.values()) this.#remove(incomplete);
+    for (const incomplete of this.#incompleteMessages.values()) this.#remove(incomplete);
     this.#deadlines.cancel();
   }
 
@@ -182,10 +173,10 @@ export class Reassembler {
     fragment: Fragment,
     budget: RequestMemoryBudget | undefined,
   ): IncompleteMessage | undefined {
-    const existing = this.#incomplete.get(key);
+    const existing = this.#incompleteMessages.get(key);
     if (existing !== undefined) return existing.matches(fragment) ? existing : undefined;
     if (fragment.bytes > this.options.messageBytesMax) {
-      this.#dropped += 1;
+      this.#droppedCount += 1;
       return undefined;
     }
     const incomplete: IncompleteMessage = new IncompleteMessage(key, fragment, budget, () => {
@@ -195,42 +186,42 @@ export class Reassembler {
     });
     const sender = this.#senders.get(incomplete.host) ?? { incomplete: new Set(), bytes: 0 };
     this.#senders.set(incomplete.host, sender);
-    this.#incomplete.set(key, incomplete);
+    this.#incompleteMessages.set(key, incomplete);
     sender.incomplete.add(incomplete);
     sender.bytes += fragment.bytes;
-    this.#bytes += fragment.bytes;
+    this.#allocatedBytes += fragment.bytes;
     return incomplete;
   }
 
   #oldestOfLargestSender(): IncompleteMessage {
-    let largest: Sender | undefined;
+    let largest: SenderState | undefined;
     for (const sender of this.#senders.values()) if (sender.bytes > (largest?.bytes ?? 0)) largest = sender;
     return largest!.incomplete.values().next().value!;
   }
 
   #dropExpired(): void {
     const now = this.dependencies.clock.now();
-    let next = Infinity;
-    for (const incomplete of this.#incomplete.values()) {
+    let nextDeadline = Infinity;
+    for (const incomplete of this.#incompleteMessages.values()) {
       if (incomplete.deadline <= now) this.#drop(incomplete);
-      else next = Math.min(next, incomplete.deadline);
+      else nextDeadline = Math.min(nextDeadline, incomplete.deadline);
     }
-    // The spacing limits the searches during a flood of incomplete messages.
-    this.#deadlines.fireBy(next, this.options.timeoutMs / 32);
+    // The second argument is a minimum spacing between timer runs. It limits how often all messages are scanned during a flood of incomplete messages.
+    this.#deadlines.fireBy(nextDeadline, this.options.timeoutMs / 32);
   }
 
   #drop(incomplete: IncompleteMessage): void {
     this.#remove(incomplete);
-    this.#dropped += 1;
+    this.#droppedCount += 1;
   }
 
   #remove(incomplete: IncompleteMessage): void {
-    if (!this.#incomplete.delete(incomplete.key)) return;
+    if (!this.#incompleteMessages.delete(incomplete.key)) return;
     const sender = this.#senders.get(incomplete.host)!;
     sender.incomplete.delete(incomplete);
     if (sender.incomplete.size === 0) this.#senders.delete(incomplete.host);
     sender.bytes -= incomplete.first.bytes;
-    this.#bytes -= incomplete.first.bytes;
+    this.#allocatedBytes -= incomplete.first.bytes;
     incomplete.budget?.release(incomplete);
   }
 }

@@ -20,7 +20,7 @@ import {
 import { fetchDeferredResponse, deferredResponseSize } from "./deferred-response";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
-/** A timeout may be reported this much later, so that close deadlines share a timer. */
+/** A request's timeout may be reported up to this much late, so that requests with nearby deadlines share one timer. */
 const DEADLINE_SPACING_MS = 10;
 const NO_PARTS: readonly FragmentPart[] = [];
 
@@ -44,7 +44,7 @@ interface PendingRequest {
   readonly token: string;
   readonly subject: string;
   readonly callback: (result: RequestResult) => void;
-  /** The other parts of a large request, for each receiver that accepts the first part. */
+  /** The parts of a fragmented request after the first part. They are sent to each receiver that accepts the first part. */
   readonly remainingParts: readonly FragmentPart[];
   deadline: Instant;
 }
@@ -55,7 +55,7 @@ interface PendingRequest {
  * trip.
  */
 export class RequestMux {
-  readonly #pending = new Map<string, PendingRequest>();
+  readonly #pendingRequests = new Map<string, PendingRequest>();
   readonly #deadlines: DeadlineTimer;
   #requestCount = 0;
 
@@ -67,7 +67,7 @@ export class RequestMux {
   }
 
   /**
-   * `callback` never runs before this returns.
+   * Sends a request, and calls `callback` with the result. `callback` never runs before this method returns.
    *
    * @throws {MessageTooLargeError}
    */
@@ -82,28 +82,28 @@ export class RequestMux {
     const isUnfragmented =
       !fragmenter.mustSplit(payload) || link.canSendUnfragmented?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
-    if (!link.connected || this.#pending.size >= this.options.requestsMax) {
+    if (!link.connected || this.#pendingRequests.size >= this.options.requestsMax) {
       scheduler.post(() => callback({ kind: "not-sent" }));
       return;
     }
-    // Copied, because the other parts are sent later and the caller may reuse its buffer.
+    // The payload is copied, because all parts but the first are sent later, and the caller may reuse its buffer.
     const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyBytes(payload), true);
-    const token = this.#nextToken;
+    const token = this.#nextReplyToken;
     this.#expectResponse(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
-    const first = parts[0];
-    const sent = link.send(
+    const firstPart = parts[0];
+    const wasSent = link.send(
       subject,
-      first?.payload ?? payload,
+      firstPart?.payload ?? payload,
       `${link.inbox}.${token}`,
-      first === undefined
+      firstPart === undefined
         ? options.headers
-        : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(first.fragment) },
+        : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(firstPart.fragment) },
       options.lasting,
     );
-    if (!sent && this.#pending.delete(token)) scheduler.post(() => callback({ kind: "not-sent" }));
+    if (!wasSent && this.#pendingRequests.delete(token)) scheduler.post(() => callback({ kind: "not-sent" }));
   }
 
-  /** See `Transport.requestParcel`. */
+  /** Sends a request as an unencoded object to a receiver in this process. See `Transport.requestParcel`. */
   requestParcel(
     subject: string,
     parcel: Parcel,
@@ -111,14 +111,14 @@ export class RequestMux {
     callback: (result: RequestResult) => void,
   ): boolean {
     const { link } = this.dependencies;
-    if (this.#pending.size >= this.options.requestsMax) return false;
-    const token = this.#nextToken;
+    if (this.#pendingRequests.size >= this.options.requestsMax) return false;
+    const token = this.#nextReplyToken;
     if (link.sendParcel?.(subject, parcel, `${link.inbox}.${token}`, options.headers) !== true) return false;
     this.#expectResponse(token, subject, options, callback, NO_PARTS);
     return true;
   }
 
-  get #nextToken(): string {
+  get #nextReplyToken(): string {
     return `r.${this.#requestCount.toString(36)}`;
   }
 
@@ -131,43 +131,40 @@ export class RequestMux {
   ): void {
     this.#requestCount += 1;
     const deadline = this.dependencies.clock.now() + timeoutMs;
-    this.#pending.set(token, { token, subject, callback, remainingParts, deadline });
+    this.#pendingRequests.set(token, { token, subject, callback, remainingParts, deadline });
     this.#deadlines.fireBy(deadline, DEADLINE_SPACING_MS);
   }
 
-  /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
+  /** Handles a response that arrives on `<inbox>.<token>`. Ignores the response if no pending request has this token. */
   receive(token: string, message: LinkMessage): void {
-    const request = this.#pending.get(token);
+    const request = this.#pendingRequests.get(token);
     if (request === undefined) return;
     const headers = message.headers;
     if (headers === undefined && message.payload.length > 0)
       return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
-    // A request without further parts is accepted only if it has `ECHO_HEADERS`.
+    // An accept header asks for the remaining parts of a fragmented request. An echo request (`ECHO_HEADERS`) has no remaining parts, so there the accept message is the response itself.
     if (headers?.[ACCEPT_HEADER] !== undefined && request.remainingParts.length > 0)
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
-    const header = headers?.[FRAGMENT_HEADER];
-    if (header === undefined) return this.#finishWithResponse(request, message, headers);
+    const fragmentHeader = headers?.[FRAGMENT_HEADER];
+    if (fragmentHeader === undefined) return this.#finishWithResponse(request, message, headers);
     const deferredBytes = deferredResponseSize(headers);
     if (deferredBytes !== undefined) return this.#fetchDeferred(request, deferredBytes, message);
-    const fragment = decodeFragment(header);
+    const fragment = decodeFragment(fragmentHeader);
     if (fragment === undefined) return;
     const reassembled = this.dependencies.reassembler.add(token, fragment, message);
     if (reassembled !== undefined) this.#finishWithResponse(request, reassembled, reassembled.headers);
   }
 
-  /** Ends all current requests. New ones that callbacks start meanwhile are not affected. */
+  /** Fails all pending requests. New requests that the callbacks start meanwhile are not affected. */
   failAll(why: NoResponseReason): void {
-    for (const request of [...this.#pending.values()]) this.#finish(request, { kind: "no-answer", why });
+    for (const request of [...this.#pendingRequests.values()]) this.#finish(request, { kind: "no-answer", why });
   }
 
-  /**
-   * Fails the pending requests to these subjects, because their path has broken. Some of them may have taken
-   * another path, and still be executed.
-   */
+  /** Fails the pending requests to these subjects, because the route to them has broken. Some of the requests may have taken another route, and may still be executed. */
   failRequestsTo(subjects: ReadonlySet<string>): void {
-    for (const request of [...this.#pending.values()])
+    for (const request of [...this.#pendingRequests.values()])
       if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
   }
 
@@ -178,7 +175,7 @@ export class RequestMux {
 
   /** Drops all requests without callbacks. */
   abandon(): void {
-    this.#pending.clear();
+    this.#pendingRequests.clear();
     this.#deadlines.cancel();
   }
 
@@ -190,10 +187,7 @@ export class RequestMux {
     this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
-  /**
-   * Fetches a deferred response part by part. The timeout then no longer applies to the response as a whole,
-   * only to each of its parts.
-   */
+  /** Fetches a deferred response (a large response that its sender has only announced) part by part. The request's timeout then no longer applies. Each part has a timeout of its own. */
   #fetchDeferred(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
     request.deadline = Infinity;
@@ -204,25 +198,25 @@ export class RequestMux {
     });
   }
 
-  /** Each receiver that accepts the request gets the other parts. Usually there is one. */
-  #sendRemainingParts(request: PendingRequest, id: string, to: string | undefined): void {
-    if (to === undefined) return;
+  /** Sends the remaining parts of a fragmented request to a receiver that has accepted the first part. Usually only one receiver does. */
+  #sendRemainingParts(request: PendingRequest, messageId: string, partsSubject: string | undefined): void {
+    if (partsSubject === undefined) return;
     for (const { fragment, payload } of request.remainingParts) {
-      if (fragment.id !== id) return;
-      this.dependencies.link.send(to, payload, undefined, { [FRAGMENT_HEADER]: encodeFragment(fragment) });
+      if (fragment.id !== messageId) return;
+      this.dependencies.link.send(partsSubject, payload, undefined, { [FRAGMENT_HEADER]: encodeFragment(fragment) });
     }
   }
 
   #failExpired(): void {
     const now = this.dependencies.clock.now();
-    for (const request of [...this.#pending.values()])
+    for (const request of [...this.#pendingRequests.values()])
       if (request.deadline <= now) this.#finish(request, { kind: "no-answer", why: "timeout" });
-    let next = Infinity;
-    for (const { deadline } of this.#pending.values()) next = Math.min(next, deadline);
-    this.#deadlines.fireBy(next, DEADLINE_SPACING_MS);
+    let nextDeadline = Infinity;
+    for (const { deadline } of this.#pendingRequests.values()) nextDeadline = Math.min(nextDeadline, deadline);
+    this.#deadlines.fireBy(nextDeadline, DEADLINE_SPACING_MS);
   }
 
   #finish(request: PendingRequest, result: RequestResult): void {
-    if (this.#pending.delete(request.token)) request.callback(result);
+    if (this.#pendingRequests.delete(request.token)) request.callback(result);
   }
 }

@@ -1,101 +1,92 @@
 import { JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "../transport";
 
-/**
- * The most parts that a requester has in flight. That many are kept after they were sent, because it may
- * request them again.
- */
+/** The maximum number of parts that a requester has in flight. The sender keeps this many parts after sending them, because the requester may ask for them again. */
 export const WINDOW_PARTS = 8;
 
-type Send = (part: Uint8Array) => void;
+type SendPart = (part: Uint8Array) => void;
 
-/**
- * Reads the parts of a deferred response from a stream when they are requested, and keeps only a window of
- * them.
- */
+/** Supplies the parts of a deferred response (a large response that the requester fetches part by part) from a stream. Parts are read on demand, and only a sliding window of parts is kept in memory. */
 export class StreamedParts {
   /** The parts that are in memory, by their index. */
   readonly #parts = new Map<number, { readonly bytes: Uint8Array; isSent: boolean }>();
-  readonly #waiting = new Map<number, Send>();
-  #readParts = 0;
-  #firstUnsent = 0;
+  readonly #pendingRequestsByIndex = new Map<number, SendPart>();
+  #readPartCount = 0;
+  #firstUnsentIndex = 0;
   /** The chunks that were read from the stream, and are not in a part yet. */
-  #buffered: Uint8Array[] = [];
+  #bufferedChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
   #isReading = false;
   #isServing = false;
 
-  /** @param ended Called once, when each part was sent. */
+  /** @param ended Called once, when all parts have been sent. */
   constructor(
     private readonly stream: AnswerStream,
     private readonly partBytes: number,
     private readonly ended: () => void,
   ) {}
 
-  readPart(start: number, send: Send): void {
+  readPart(start: number, send: SendPart): void {
     const index = start / this.partBytes;
-    // A request far ahead would fill the memory with the parts before it.
-    const isNear = index >= this.#readParts && index < this.#firstUnsent + 2 * WINDOW_PARTS;
-    const isPart = Number.isInteger(index) && start < this.stream.length;
-    if (!isPart || !(isNear || this.#parts.has(index))) return;
-    this.#waiting.set(index, send);
-    this.#serve();
+    // A request far ahead of the window is ignored, because serving it would buffer all earlier parts in memory.
+    const isWithinReadAhead = index >= this.#readPartCount && index < this.#firstUnsentIndex + 2 * WINDOW_PARTS;
+    const isValidPartOffset = Number.isInteger(index) && start < this.stream.length;
+    if (!isValidPartOffset || !(isWithinReadAhead || this.#parts.has(index))) return;
+    this.#pendingRequestsByIndex.set(index, send);
+    this.#serveRequests();
   }
 
   close(): void {
-    this.#waiting.clear();
+    this.#pendingRequestsByIndex.clear();
     this.stream.close();
   }
 
-  /**
-   * Reads and sends parts until all requests are served or a read is pending. If the stream calls back
-   * synchronously, the loop that already runs goes on.
-   */
-  #serve(): void {
+  /** Reads and sends parts until all requests are served or a read is pending. A reentrant call from a synchronous stream callback returns at once, and the running loop continues. */
+  #serveRequests(): void {
     if (this.#isServing) return;
     this.#isServing = true;
-    this.#sendReady();
-    while (this.#waiting.size > 0 && !this.#isReading) {
-      this.#read();
-      this.#sendReady();
+    this.#sendAvailableParts();
+    while (this.#pendingRequestsByIndex.size > 0 && !this.#isReading) {
+      this.#buildPartOrReadChunk();
+      this.#sendAvailableParts();
     }
     this.#isServing = false;
   }
 
-  #sendReady(): void {
-    for (const [index, send] of this.#waiting) {
+  #sendAvailableParts(): void {
+    for (const [index, send] of this.#pendingRequestsByIndex) {
       const part = this.#parts.get(index);
       if (part === undefined) continue;
-      this.#waiting.delete(index);
+      this.#pendingRequestsByIndex.delete(index);
       part.isSent = true;
       send(part.bytes);
     }
-    while (this.#parts.get(this.#firstUnsent)?.isSent === true) {
-      this.#parts.delete(this.#firstUnsent - WINDOW_PARTS);
-      this.#firstUnsent += 1;
-      if (this.#firstUnsent * this.partBytes >= this.stream.length) this.ended();
+    while (this.#parts.get(this.#firstUnsentIndex)?.isSent === true) {
+      this.#parts.delete(this.#firstUnsentIndex - WINDOW_PARTS);
+      this.#firstUnsentIndex += 1;
+      if (this.#firstUnsentIndex * this.partBytes >= this.stream.length) this.ended();
     }
   }
 
   /** Builds the next part from the buffered chunks, or reads another chunk for it. */
-  #read(): void {
-    const length = Math.min(this.partBytes, this.stream.length - this.#readParts * this.partBytes);
+  #buildPartOrReadChunk(): void {
+    const length = Math.min(this.partBytes, this.stream.length - this.#readPartCount * this.partBytes);
     if (this.#bufferedBytes >= length) {
-      const buffered = new JoinedBytes(this.#buffered);
-      this.#parts.set(this.#readParts, { bytes: buffered.subarray(0, length), isSent: false });
-      this.#readParts += 1;
+      const buffered = new JoinedBytes(this.#bufferedChunks);
+      this.#parts.set(this.#readPartCount, { bytes: buffered.subarray(0, length), isSent: false });
+      this.#readPartCount += 1;
       this.#bufferedBytes -= length;
-      // Reading stops as soon as a part is full, so only the last chunk can have more.
-      const last = this.#buffered.at(-1)!;
-      this.#buffered = [last.subarray(last.length - this.#bufferedBytes)];
+      // Reading stops as soon as there are enough bytes for a part, so any leftover bytes are in the last chunk.
+      const lastChunk = this.#bufferedChunks.at(-1)!;
+      this.#bufferedChunks = [lastChunk.subarray(lastChunk.length - this.#bufferedBytes)];
       return;
     }
     this.#isReading = true;
     this.stream.next((chunk) => {
       this.#isReading = false;
-      this.#buffered.push(chunk);
+      this.#bufferedChunks.push(chunk);
       this.#bufferedBytes += chunk.length;
-      this.#serve();
+      this.#serveRequests();
     });
   }
 }

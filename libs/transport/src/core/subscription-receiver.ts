@@ -5,10 +5,10 @@ import type { Reassembler, RequestMemoryBudget } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
 export interface SubscriptionReceiverOptions {
-  /** Identifies the subscription within this client. Accepted parts are sent to `<inbox>.<scope>`. */
+  /** Identifies the subscription within this client. Senders send the remaining parts of a fragmented request to `<inbox>.<scope>`. */
   readonly scope: string;
   readonly handler: (message: InboundMessage) => void;
-  /** See `TransportCoreOptions`. */
+  /** Whether a request on `subject` may use this reply subject. See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
   readonly budget: RequestMemoryBudget | undefined;
 }
@@ -36,16 +36,13 @@ export class SubscriptionReceiver {
     const headers = message.headers;
     if (headers === undefined && message.payload.length > 0) return this.options.handler(message);
     if (message.payload.length === 0 && message.noResponders) return;
-    const header = headers?.[FRAGMENT_HEADER];
-    if (header === undefined) return this.options.handler(message);
-    const fragment = decodeFragment(header);
+    const fragmentHeader = headers?.[FRAGMENT_HEADER];
+    if (fragmentHeader === undefined) return this.options.handler(message);
+    const fragment = decodeFragment(fragmentHeader);
     if (fragment !== undefined) this.#receivePart(fragment, message);
   };
 
-  /**
-   * Accepts a further part of a request whose first part came through the subscription, and ignores
-   * everything else.
-   */
+  /** Handles a later part of a fragmented request whose first part came through the subscription. Ignores all other messages. */
   readonly receiveFurtherPart = (message: LinkMessage): void => {
     const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
     if (fragment === undefined || fragment.part === 0) return;

@@ -43,18 +43,11 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /**
-   * The memory budget for requests that have arrived only in part. With it, a request that is dropped for
-   * lack of memory gets an error response.
-   */
+  /** The memory budget for fragmented requests that have only partly arrived. If a budget is set, a request that is dropped for lack of memory gets an error response. */
   readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
-  /**
-   * True if this client may answer a request on `subject` to `reply`. Requests with any other one are
-   * dropped, because their sender may want this client to publish where it may not publish itself. Default:
-   * all are accepted.
-   */
+  /** Whether this client may respond to a request on `subject` at the reply subject `reply`. Requests with any other reply subject are dropped, because their sender may be trying to make this client publish where the sender itself may not. Default: all reply subjects are accepted. */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -69,20 +62,13 @@ export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 /** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/**
- * The number of finished streams whose last parts are kept. A requester doesn't say when it has all parts,
- * and may request the last ones again.
- */
+/** How many finished response streams keep their last parts in memory. A requester doesn't say when it has all parts, and may request the last parts again. */
 const ENDED_STREAMS_MAX = 2;
 
 /**
- * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all
- * brokers.
+ * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
  *
- * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens
- * are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts
- * of a large message and for instance subjects. They have different tokens, so that a broker can allow
- * applications to send only the last kind.
+ * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The subject's last two tokens are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the later parts of a large message and for the private subjects of a service instance. The kinds have different tokens so that a broker can allow applications to publish only to `s.<n>`.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -92,12 +78,12 @@ export class TransportCore implements Transport {
   readonly #requestMemoryBudget: RequestMemoryBudget | undefined;
   readonly #mux: RequestMux;
   readonly #pacedResponses: PacedResponses;
-  /** The scopes of the streams that have ended last. */
-  readonly #endedStreams: string[] = [];
+  /** The receiver keys (inbox suffixes) of the response streams that finished most recently. */
+  readonly #endedStreamScopes: string[] = [];
   readonly #receivers = new Map<string, Pick<SubscriptionReceiver, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
-  readonly #listeners = new Set<(status: TransportStatus) => void>();
+  readonly #statusListeners = new Set<(status: TransportStatus) => void>();
   readonly #acceptsReply: (reply: string, subject: string) => boolean;
   #inbox: Inbox;
   #scopeCount = 0;
@@ -133,7 +119,7 @@ export class TransportCore implements Transport {
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
-    link.attach(this.#statusChanged, (subjects) => this.#mux.failRequestsTo(subjects));
+    link.attach(this.#onLinkStatusChanged, (subjects) => this.#mux.failRequestsTo(subjects));
     this.#inbox = this.#subscribeInbox();
   }
 
@@ -146,10 +132,10 @@ export class TransportCore implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    // A new function each time, so that the same listener can be added twice.
+    // Each registration gets its own wrapper function, so that the same listener can be added to the set twice.
     const wrapper = (status: TransportStatus): void => listener(status);
-    this.#listeners.add(wrapper);
-    return { unsubscribe: () => void this.#listeners.delete(wrapper) };
+    this.#statusListeners.add(wrapper);
+    return { unsubscribe: () => void this.#statusListeners.delete(wrapper) };
   }
 
   isDirect(subject: string): boolean {
@@ -169,13 +155,13 @@ export class TransportCore implements Transport {
     subject: string,
     payload: ByteSource,
     options: Pick<PublishOptions, "headers" | "whole">,
-    sent: (isUnused: boolean) => void,
+    onSent: (isUnused: boolean) => void,
   ): boolean {
     if (!this.#link.connected || (options.whole === true && !this.#fitsInOneMessage(payload, options)))
       return false;
     if (options.whole === true || payload.length <= this.#messageBytesMax)
-      this.#pacedResponses.add(subject, this.#sendSteps(subject, payload, options), () => sent(true));
-    else if (this.#publishDeferred(subject, payload, options)) sent(false);
+      this.#pacedResponses.add(subject, this.#sendSteps(subject, payload, options), () => onSent(true));
+    else if (this.#publishDeferred(subject, payload, options)) onSent(false);
     else return false;
     return true;
   }
@@ -213,22 +199,19 @@ export class TransportCore implements Transport {
     const scope = this.#nextScope("s");
     const parts = new StreamedParts(stream, this.#fragmenter.options.fragmentBytes, () => {
       stream.close();
-      this.#endedStreams.push(scope);
-      if (this.#endedStreams.length > ENDED_STREAMS_MAX) this.#removeReceiver(this.#endedStreams.shift()!);
+      this.#endedStreamScopes.push(scope);
+      if (this.#endedStreamScopes.length > ENDED_STREAMS_MAX) this.#removeReceiver(this.#endedStreamScopes.shift()!);
     });
-    return this.#announce(subject, { scope, parts, bytes: stream.length }, options);
+    return this.#announceDeferredResponse(subject, { scope, parts, bytes: stream.length }, options);
   }
 
   #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
     const parts = splitIntoParts(payload, this.#fragmenter.options.fragmentBytes);
-    return this.#announce(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
+    return this.#announceDeferredResponse(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
   }
 
-  /**
-   * Announces a deferred response, and serves its parts. Returns false unless `subject` is the reply subject
-   * of a request, because only a requester can fetch the parts.
-   */
-  #announce(
+  /** Announces a deferred response (a large response that the requester fetches part by part), and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
+  #announceDeferredResponse(
     subject: string,
     {
       scope,
@@ -298,10 +281,10 @@ export class TransportCore implements Transport {
     const closers: (() => void)[] = [];
     let linkService: LinkServiceHandle | undefined = undefined;
     const endpoints = definition.endpoints.map(({ handler, instance, ...endpoint }) => {
-      const failed = (why: string): void => linkService?.countError(endpoint.name, why);
-      const count = (handle: () => void): void =>
+      const countFailure = (reason: string): void => linkService?.countError(endpoint.name, reason);
+      const runAndCount = (handle: () => void): void =>
         linkService === undefined ? handle() : linkService.countRequest(endpoint.name, handle);
-      const { receive, close } = this.#openHandler((message) => handler(message, failed), instance, count);
+      const { receive, close } = this.#openHandler((message) => handler(message, countFailure), instance, runAndCount);
       closers.push(close);
       return { ...endpoint, receive };
     });
@@ -321,18 +304,18 @@ export class TransportCore implements Transport {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#pacedResponses.finish();
     await this.#link.close();
-    this.#statusChanged("closed");
+    this.#onLinkStatusChanged("closed");
   }
 
   /** Ends the transport like a crash of its process, without callbacks. For simulations. */
   abandon(): void {
     this.#status = "closed";
-    this.#listeners.clear();
+    this.#statusListeners.clear();
     this.#mux.abandon();
-    this.#end();
+    this.#releaseResources();
   }
 
-  #end(): void {
+  #releaseResources(): void {
     this.#reassembler.close();
     this.#pacedResponses.abandon();
     for (const receiver of this.#receivers.values()) receiver.close();
@@ -341,33 +324,32 @@ export class TransportCore implements Transport {
 
   #subscribeInbox(): Inbox {
     const subject = this.#link.inbox;
-    const subscription = this.#link.subscribe(`${subject}.*.*`, undefined, this.#receivePrivate);
+    const subscription = this.#link.subscribe(`${subject}.*.*`, undefined, this.#receiveInboxMessage);
     return { subject, unsubscribe: () => subscription.unsubscribe() };
   }
 
-  readonly #statusChanged = (status: TransportStatus): void => {
+  readonly #onLinkStatusChanged = (status: TransportStatus): void => {
     if (status === "disconnected" && this.#inbox.subject !== this.#link.inbox) {
       this.#inbox.unsubscribe();
       this.#inbox = this.#subscribeInbox();
     }
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
-    // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the
-    // same failure later.
+    // The status is updated before pending requests are failed. So a callback that immediately retries gets "not-sent", instead of the same failure later.
     if (status === "disconnected") {
       this.#instanceSubjects.disconnected();
       this.#mux.failAll("disconnected");
     }
     if (status === "closed") {
       this.#mux.close();
-      this.#end();
+      this.#releaseResources();
     }
-    for (const listener of [...this.#listeners]) {
-      if (this.#listeners.has(listener)) listener(status);
+    for (const listener of [...this.#statusListeners]) {
+      if (this.#statusListeners.has(listener)) listener(status);
     }
   };
 
-  readonly #receivePrivate = (message: LinkMessage): void => {
+  readonly #receiveInboxMessage = (message: LinkMessage): void => {
     const token = message.subject.slice(this.#inbox.subject.length + 1);
     if (token.startsWith("r.")) return this.#mux.receive(token, message);
     const receiver = this.#receivers.get(token);
@@ -376,20 +358,20 @@ export class TransportCore implements Transport {
   };
 
   /**
-   * Returns the receiver for the messages of a subscription.
+   * Creates the receiver for the messages of a subscription.
    *
-   * @param count Runs the handling of a request to an instance subject, which the link doesn't count.
+   * @param runAndCount Runs the handler and counts the request in the service's statistics. Used for requests to this instance's private subjects, which the link doesn't count.
    */
   #openHandler(
     handler: (message: InboundMessage) => void,
     instance: InstanceOptions | undefined,
-    count = (handle: () => void): void => handle(),
+    runAndCount = (handle: () => void): void => handle(),
   ): { readonly receive: LinkReceiver; readonly close: () => void } {
     const { scope, receiver } = this.#addReceiver(handler);
     if (instance === undefined)
       return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
     const instanceSubscription = this.#instanceSubjects.serve(instance, (message) =>
-      count(() => receiver.receive(message)),
+      runAndCount(() => receiver.receive(message)),
     );
     return {
       receive: (message) => {
@@ -420,8 +402,7 @@ export class TransportCore implements Transport {
       this.#link,
       this.#reassembler,
     );
-    // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for
-    // the subscription.
+    // Applications may publish to `s.<n>`, so only the later parts of a fragmented request are accepted there. Accepting a complete message would bypass the broker's permissions for the subscription's subject.
     const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
     this.#receivers.set(scope, { receive, close: () => receiver.close() });
     return { scope, receiver };

@@ -2,15 +2,13 @@ const PROBE_INTERVAL_MS = 1000;
 const LOST_PROBES_MAX = 3;
 
 /**
- * Decides when to probe the path through the brokers to the other side of a direct connection, and when that
- * path counts as broken.
+ * Checks that the two ends of a direct connection can still reach each other through the brokers. Decides when to send a probe through the brokers, and when that path counts as broken.
  *
- * It counts probes, not time, and only those during which the other side sent something directly. So a
- * process that is stalled on a busy machine keeps its connections, on either side.
+ * The class counts lost probes rather than time, and counts a probe only if the peer sent something over the direct connection meanwhile. So a stall of either process on a busy machine doesn't end the connection.
  */
 export class BrokerProbes {
   #lostProbes = 0;
-  #hasResponse = true;
+  #wasProbeAnswered = true;
   #wasPeerActive = false;
 
   constructor(private probedAt: number) {}
@@ -19,12 +17,12 @@ export class BrokerProbes {
     return this.#lostProbes >= LOST_PROBES_MAX;
   }
 
-  /** Returns true once a second. The caller must then send a probe. */
+  /** Whether the next probe is due, which happens once a second. If the result is true, the caller must send a probe. */
   isDue(now: number): boolean {
     if (now - this.probedAt < PROBE_INTERVAL_MS) return false;
-    if (!this.#hasResponse && this.#wasPeerActive) this.#lostProbes += 1;
+    if (!this.#wasProbeAnswered && this.#wasPeerActive) this.#lostProbes += 1;
     this.probedAt = now;
-    this.#hasResponse = false;
+    this.#wasProbeAnswered = false;
     this.#wasPeerActive = false;
     return true;
   }
@@ -33,12 +31,9 @@ export class BrokerProbes {
     this.#wasPeerActive = true;
   }
 
-  /**
-   * Records the response to a probe. The response to an earlier probe counts too, because slow brokers still
-   * connect the two sides.
-   */
+  /** Records the response to a probe. A late response to an earlier probe counts too, because it shows that the brokers are only slow and still connect the two processes. */
   recordResponse(): void {
-    this.#hasResponse = true;
+    this.#wasProbeAnswered = true;
     this.#lostProbes = 0;
   }
 }

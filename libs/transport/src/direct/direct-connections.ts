@@ -1,10 +1,7 @@
 import type { BrokerLink, DirectLinkProvider } from "../broker-link";
 import { DirectLink, type DirectLinkDependencies, type DirectLinkOptions } from "./direct-link";
 
-/**
- * Connects processes directly. Each connection to the broker gets direct connections of its own, so what is
- * separate at the broker stays separate.
- */
+/** Provides direct connections between processes, which bypass the broker. Each connection to the broker gets its own direct connections, so traffic that uses separate broker connections stays separate. */
 export class DirectConnections implements DirectLinkProvider {
   readonly #links = new Set<DirectLink>();
 
@@ -14,18 +11,15 @@ export class DirectConnections implements DirectLinkProvider {
   ) {}
 
   wrap(link: BrokerLink): BrokerLink {
-    const direct: DirectLink = new DirectLink(link, this.options, {
+    const directLink: DirectLink = new DirectLink(link, this.options, {
       ...this.dependencies,
-      closed: () => this.#links.delete(direct),
+      closed: () => this.#links.delete(directLink),
     });
-    this.#links.add(direct);
-    return direct;
+    this.#links.add(directLink);
+    return directLink;
   }
 
-  /**
-   * Ends all direct connections. Only a process that still reaches this one through the brokers gets a new
-   * one.
-   */
+  /** Closes all direct connections. A new direct connection is then established only with a process that can still reach this process through the brokers. */
   renew(): void {
     for (const link of this.#links) link.renew();
   }

@@ -20,11 +20,9 @@ import type { PeerChannel, PeerChannels } from "./peer-channels";
 import { SubjectRoute } from "./subject-route";
 
 export interface DirectLinkOptions {
-  /**
-   * True if exactly one client receives the messages to `subject`. Only these can use a direct connection.
-   */
+  /** True if exactly one client receives the messages to `subject`. Only such subjects can use a direct connection. */
   readonly hasOneReceiver: (subject: string) => boolean;
-  /** See `TransportCoreOptions`. */
+  /** Whether this client may publish to a reply subject that another client has chosen. See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
 }
 
@@ -36,42 +34,31 @@ export interface DirectLinkDependencies {
   readonly closed?: () => void;
 }
 
-// The last tokens of the inbox subject on which offers arrive. Requests and subscriptions have only lowercase
-// letters in their numbers, so they can't collide with it.
+// The suffix of the inbox subject on which offers of a direct connection arrive. The ids of requests and subscriptions have no uppercase letters, so they can't collide with this suffix.
 const OFFER_SUFFIX = "r.DIRECT";
-/** Larger messages are sent in parts, so that others pass between them. */
+/** Larger messages are fragmented even on a direct connection, so that other messages can be sent between the parts. */
 const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
-/**
- * The last tokens of the inbox subject on which ownership challenges arrive. All services may publish on a
- * subject with this `s`, also to nodes.
- */
+/** The suffix of the inbox subject on which challenges arrive: secrets that this client must return to prove that it owns its inbox. The suffix begins with `s.` because the broker lets all services publish to such inbox subjects, even those of raft-nodes. */
 const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
- * Sends messages with one receiver over a direct connection to its process, and all others through the
- * broker. Whenever there is no such connection, or it is slow, the broker gets these messages as well. See
- * `handshake.ts` for how two clients find each other.
+ * A link that bypasses the broker where it can. A message to a subject with a single receiver goes over a direct connection to the receiver's process. All other messages go through the broker. The broker is also the fallback when the direct connection is missing or slow. See `handshake.ts` for how two clients find each other.
  *
- * A direct connection ends when the brokers no longer connect its two clients: at once for a client that has
- * lost its broker, and after some seconds for brokers that have lost each other. Otherwise Raft would go on
- * with a member that gateways can't reach.
+ * A direct connection is closed when its two clients can no longer reach each other through the brokers: at once if a client has lost its broker, and after some seconds if the brokers have lost each other. Otherwise Raft would continue with a member that gateways can't reach.
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
-  /** The route of each subject that has exactly one receiver. */
+  /** For each subject with exactly one receiver, how its messages travel: over a direct connection, or through the broker. */
   readonly #routes = new Map<string, SubjectRoute>();
-  /** The newest session with each client, by that client's inbox. */
-  readonly #sessions = new Map<string, DirectSession>();
+  /** The newest direct connection (session) with each peer, keyed by the peer's inbox. */
+  readonly #newestSessionByInbox = new Map<string, DirectSession>();
   /** All open sessions, including those that a newer session with the same client has replaced. */
   readonly #allSessions = new Set<DirectSession>();
   readonly #offers: Offers;
-  /** The routes that wait for a connection that this side is opening, by the inbox of the other side. */
-  readonly #waitingForOutgoing = new Map<string, SubjectRoute[]>();
-  /**
-   * The route that waits for a connection that the other side is about to open, by the inbox of the other
-   * side.
-   */
-  readonly #waitingForIncoming = new Map<string, SubjectRoute>();
-  #receivePrivate: LinkReceiver = () => {};
+  /** The subject routes that wait for a direct connection that this client is dialing, keyed by the peer's inbox. */
+  readonly #routesAwaitingOwnDial = new Map<string, SubjectRoute[]>();
+  /** The subject route that waits for a direct connection that the peer is about to dial, keyed by the peer's inbox. */
+  readonly #routeAwaitingPeerDial = new Map<string, SubjectRoute>();
+  #receiveInboxMessage: LinkReceiver = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
   #helloCount = 0;
 
@@ -87,7 +74,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       dependencies.randomSecret,
       (inbox, channel) => {
         const session = this.#openSession(inbox, channel);
-        session.ownsInbox = true; // it got the offer there
+        session.ownsInbox = true; // proven, because the peer received the offer at that inbox
         const route = this.#takeWaitingRoute(inbox);
         if (route !== undefined) sendAcceptance(session, route);
         return session;
@@ -103,7 +90,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   ): void {
     this.#onRespondersLost = onRespondersLost;
     this.link.attach((status) => {
-      if (status !== "connected") this.#endAll();
+      if (status !== "connected") this.#endAllSessions();
       statusChanged(status);
     }, onRespondersLost);
   }
@@ -129,9 +116,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = this.#routes.get(subject);
     const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // The requests that a dead session still carries are old, and time out. Later ones went through the
-    // broker.
-    if (session?.isDead === true) this.#end(session);
+    // A dead session is closed without failing its requests. The requests that it still carries are old and will time out, and later requests went through the broker.
+    if (session?.isDead === true) this.#endSession(session);
     // The message was left unfragmented for a direct connection that has just become slow. It is too large
     // for the broker.
     if (payload.length > (this.messageBytesMax || Infinity)) return false;
@@ -146,7 +132,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     if (subject === `${this.inbox}.*.*`) {
-      this.#receivePrivate = receive;
+      this.#receiveInboxMessage = receive;
       return this.link.subscribe(subject, queue, this.#receiveFromBroker);
     }
     if (queue !== undefined) return this.link.subscribe(subject, queue, receive);
@@ -157,8 +143,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     });
     return {
       unsubscribe: () => {
-        // Without their sessions, the senders use the broker, which reports that nobody receives here.
-        for (const session of [...this.#allSessions]) if (session.reaches(receive)) this.#end(session);
+        // Close the direct connections that deliver to this subscription. Their senders then fall back to the broker, which reports "no responders".
+        for (const session of [...this.#allSessions]) if (session.reaches(receive)) this.#endSession(session);
         subscription.unsubscribe();
       },
     };
@@ -166,45 +152,39 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   override async close(): Promise<void> {
     await this.link.close();
-    this.#endAll();
+    this.#endAllSessions();
     this.dependencies.closed?.();
   }
 
-  /** Ends all connections, and forgets every secret that could open one. */
+  /** Closes all direct connections, and forgets every handshake secret with which a connection could be opened. */
   renew(): void {
     const subjectsInUse = [...this.#allSessions]
       .filter((session) => !session.isUnresponsive)
       .flatMap(({ subjects }) => [...subjects]);
-    this.#endAll();
-    this.#waitingForOutgoing.clear();
+    this.#endAllSessions();
+    this.#routesAwaitingOwnDial.clear();
     this.#routes.clear();
     if (subjectsInUse.length > 0) this.#onRespondersLost(new Set(subjectsInUse));
   }
 
   #sessionFor(subject: string, route: SubjectRoute | undefined): DirectSession | undefined {
     if (route !== undefined) return route.session;
-    const owner = this.#sessionOfInboxOwner(inboxOf(subject));
-    return owner?.peerAccepts(subject) === true ? owner : undefined;
+    const ownerSession = this.#sessionOfInboxOwner(inboxOf(subject));
+    return ownerSession?.peerAccepts(subject) === true ? ownerSession : undefined;
   }
 
-  /**
-   * Probes the path through the brokers if that is due. Returns the session, unless that path is broken. Then
-   * it ends the session.
-   */
+  /** Checks that the session's peer is still reachable through the brokers, and sends a probe if one is due. If the broker path is broken, closes the session and returns `undefined`. Otherwise returns the session. */
   #checkBrokerPath(session: DirectSession | undefined): DirectSession | undefined {
     if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
     if (!session.brokerProbes.isPathBroken) {
       this.#challengeInboxOwner(session);
       return session;
     }
-    this.#end(session);
+    this.#endSession(session);
     return undefined;
   }
 
-  /**
-   * Sends a secret to the peer's inbox through the broker. Only the owner of that inbox gets it, and can send
-   * it back.
-   */
+  /** Sends a secret to the peer's inbox through the broker. Only the real owner of that inbox receives the secret, and proves its ownership by returning the secret over the direct connection. */
   #challengeInboxOwner(session: DirectSession): void {
     session.ownerSecret ??= this.dependencies.randomSecret();
     this.link.send(
@@ -216,14 +196,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   #sessionOfInboxOwner(inbox: string): DirectSession | undefined {
-    const session = this.#sessions.get(inbox);
+    const session = this.#newestSessionByInbox.get(inbox);
     return session?.ownsInbox === true ? session : undefined;
   }
 
-  /**
-   * Creates the hello that starts a handshake for `subject`. Returns `undefined` if the subject can't use a
-   * direct connection, or a hello was sent recently.
-   */
+  /** Creates a hello: the header that asks the receiver of `subject` for a direct connection. Returns `undefined` if the subject can't use a direct connection, or if a hello was sent recently. */
   #createHello(subject: string, existingRoute: SubjectRoute | undefined): DirectHello | undefined {
     if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
@@ -237,19 +214,19 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   #sendOffer(subject: string, hello: DirectHello, receive: LinkReceiver): void {
-    const to = `${hello.inbox}.${OFFER_SUFFIX}`;
-    if (!this.options.acceptsReply(to)) return;
+    const offerSubject = `${hello.inbox}.${OFFER_SUFFIX}`;
+    if (!this.options.acceptsReply(offerSubject)) return;
     const offer = this.#offers.make(subject, hello, receive, this.#helloCount);
     if (offer !== undefined)
-      this.link.send(to, encodeOffer({ ...offer, inbox: this.inbox }), undefined, undefined);
+      this.link.send(offerSubject, encodeOffer({ ...offer, inbox: this.inbox }), undefined, undefined);
   }
 
   readonly #receiveFromBroker = (message: LinkMessage): void => {
     const { subject, payload } = message;
-    if (!subject.endsWith("DIRECT")) return this.#receivePrivate(message);
+    if (!subject.endsWith("DIRECT")) return this.#receiveInboxMessage(message);
     if (subject === `${this.inbox}.${CHALLENGE_SUFFIX}`) {
       const [secret = "", inbox = ""] = decodeUtf8(payload).split(" ");
-      return this.#sessions.get(inbox)?.respondToChallenge(secret);
+      return this.#newestSessionByInbox.get(inbox)?.respondToChallenge(secret);
     }
     const offer = decodeOffer(payload);
     const route = [...this.#routes.values()].find(
@@ -258,48 +235,44 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (offer === undefined || route?.pendingHello === undefined) return;
     route.acceptedOffer = { id: offer.id, key: channelKey(route.pendingHello.secret, offer.secret) };
     route.pendingHello = undefined;
-    if (this.#shouldPeerDial(offer)) this.#waitingForIncoming.set(offer.inbox, route);
+    if (this.#shouldPeerDial(offer)) this.#routeAwaitingPeerDial.set(offer.inbox, route);
     else this.#acceptOffer(route, offer);
   };
 
-  /**
-   * True if the other side has an offer from this side too, and will open the connection. If both sides
-   * dialed, there would be two connections, each with messages in one direction only, and their senders would
-   * ping all the time. If no connection comes, the next offer ends the wait.
-   */
-  #shouldPeerDial({ inbox, greeting: hello }: Offer): boolean {
-    if (this.#sessions.has(inbox) || this.#waitingForOutgoing.has(inbox)) return false;
+  /** Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer will dial, so this client should wait. If both dialed, there would be two connections, each with messages in one direction only, and their senders would ping all the time. If the peer never connects, its next offer ends the wait. */
+  #shouldPeerDial({ inbox, greeting: helloNumber }: Offer): boolean {
+    if (this.#newestSessionByInbox.has(inbox) || this.#routesAwaitingOwnDial.has(inbox)) return false;
     if (this.#takeWaitingRoute(inbox) !== undefined) return false;
     const ownOffer = this.#offers.latestTo(inbox);
-    // The side that sent its hello first dials. If both sent theirs at the same time, their inboxes decide.
-    return ownOffer !== undefined && (hello >= ownOffer.hellosSent || inbox < this.inbox);
+    // The client that first asked for a direct connection (sent its hello) dials. If both asked at the same time, the order of their inbox names decides.
+    return ownOffer !== undefined && (helloNumber >= ownOffer.hellosSent || inbox < this.inbox);
   }
 
   #takeWaitingRoute(inbox: string): SubjectRoute | undefined {
-    const route = this.#waitingForIncoming.get(inbox);
-    this.#waitingForIncoming.delete(inbox);
+    const route = this.#routeAwaitingPeerDial.get(inbox);
+    this.#routeAwaitingPeerDial.delete(inbox);
     return route;
   }
 
-  /** Accepts an offer: on an open connection to the same client if there is one, or else by dialing. */
+  /** Accepts a peer's offer of a direct connection. Reuses an open connection to that peer if there is one, and dials otherwise. */
   #acceptOffer(route: SubjectRoute, { inbox, addresses }: Offer): void {
-    const session = this.#sessions.get(inbox);
-    if (session?.isDead === true) this.#end(session);
+    const session = this.#newestSessionByInbox.get(inbox);
+    if (session?.isDead === true) this.#endSession(session);
     else if (session !== undefined) return sendAcceptance(session, route);
-    const waitingRoutes = this.#waitingForOutgoing.get(inbox);
+    const waitingRoutes = this.#routesAwaitingOwnDial.get(inbox);
     if (waitingRoutes !== undefined) return void waitingRoutes.push(route);
     const laterRoutes: SubjectRoute[] = [];
-    this.#waitingForOutgoing.set(inbox, laterRoutes);
+    this.#routesAwaitingOwnDial.set(inbox, laterRoutes);
     this.dependencies.channels.dial(addresses, route.acceptedOffer!, (channel) => {
-      // `renew` was called meanwhile.
-      if (this.#waitingForOutgoing.get(inbox) !== laterRoutes) return channel?.close();
-      this.#waitingForOutgoing.delete(inbox);
+      // `renew` has closed all direct connections during the dial, so this channel is discarded.
+      if (this.#routesAwaitingOwnDial.get(inbox) !== laterRoutes) return channel?.close();
+      this.#routesAwaitingOwnDial.delete(inbox);
       if (channel === undefined) return;
       if (!this.connected) return channel.close();
-      const opened = this.#openSession(inbox, channel);
-      this.#assignSession(opened, route);
-      for (const other of laterRoutes) sendAcceptance(opened, other);
-      this.#challengeInboxOwner(opened); // the offer only claims this inbox, without a proof
+      const newSession = this.#openSession(inbox, channel);
+      this.#assignSession(newSession, route);
+      for (const laterRoute of laterRoutes) sendAcceptance(newSession, laterRoute);
+      this.#challengeInboxOwner(newSession); // the peer's offer named this inbox, but didn't prove that the peer owns it
     });
   }
 
@@ -314,7 +287,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       {
         channel,
         clock: this.dependencies.clock,
-        receivePrivate: (message) => this.#receivePrivate(message),
+        receivePrivate: (message) => this.#receiveInboxMessage(message),
         onOfferAccepted: (id, proof) => this.#offers.handleAcceptance(session, id, proof),
         onAcceptanceConfirmed: (id, proof) => {
           const route = [...this.#routes.values()].find(({ acceptedOffer }) => acceptedOffer?.id === id);
@@ -322,37 +295,36 @@ export class DirectLink extends LinkLayer implements BrokerLink {
             this.#assignSession(session, route);
         },
         onChallengeResponse: (secret) => {
-          // Two clients may have two connections, and the other side answers on its newest.
-          for (const challenger of this.#allSessions)
-            if (challenger.ownerSecret === secret) challenger.brokerProbes.recordResponse();
+          // All sessions are searched, because two clients may have two direct connections, and the peer responds on its newest.
+          for (const candidateSession of this.#allSessions)
+            if (candidateSession.ownerSecret === secret) candidateSession.brokerProbes.recordResponse();
         },
         ended: () => {
-          this.#forget(session);
-          // Requests on this connection get no response any more. If it was unresponsive, the recent ones
-          // went through the broker.
+          this.#forgetSession(session);
+          // Pending requests on this connection will get no response, so they are failed. That is skipped if the connection was unresponsive, because recent requests then went through the broker.
           if (session.subjects.size > 0 && !session.isUnresponsive) this.#onRespondersLost(session.subjects);
         },
       },
     );
-    this.#sessions.set(peer, session);
+    this.#newestSessionByInbox.set(peer, session);
     this.#allSessions.add(session);
     return session;
   }
 
-  #end(session: DirectSession): void {
-    this.#forget(session);
+  #endSession(session: DirectSession): void {
+    this.#forgetSession(session);
     session.end();
   }
 
-  #endAll(): void {
-    for (const session of [...this.#allSessions]) this.#end(session);
+  #endAllSessions(): void {
+    for (const session of [...this.#allSessions]) this.#endSession(session);
     this.#offers.endAll();
-    this.#waitingForIncoming.clear();
+    this.#routeAwaitingPeerDial.clear();
   }
 
-  #forget(session: DirectSession): void {
+  #forgetSession(session: DirectSession): void {
     this.#allSessions.delete(session);
-    if (this.#sessions.get(session.peer) === session) this.#sessions.delete(session.peer);
+    if (this.#newestSessionByInbox.get(session.peer) === session) this.#newestSessionByInbox.delete(session.peer);
     for (const subject of session.subjects) {
       const route = this.#routes.get(subject);
       if (route?.session === session) route.session = undefined;

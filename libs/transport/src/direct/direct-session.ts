@@ -16,44 +16,36 @@ export interface DirectSessionDependencies {
   readonly clock: Clock;
   /** Receives the messages to this side's inbox. */
   readonly receivePrivate: LinkReceiver;
-  /** Called when the other side accepts the offer `id`, and so asks for permission to send to its subject. */
+  /** Called when the peer accepts this client's offer `id` of a direct route, and so asks for permission to send directly to the offered subject. */
   readonly onOfferAccepted: (id: string, proof: string) => void;
-  /** Called when the other side confirms that this side has accepted the offer `id`. */
+  /** Called when the peer confirms this client's acceptance of the offer `id`. This client may then send directly to the offered subject. */
   readonly onAcceptanceConfirmed: (id: string, proof: string) => void;
-  /** Called when the other side sends back a secret that it got through the broker. */
+  /** Called when the peer returns a secret that this client sent to the peer's inbox through the broker. */
   readonly onChallengeResponse: (secret: string) => void;
-  /** Called once, unless this side has ended the session. */
+  /** Called once when the direct connection closes, unless this client closed it with `end`. */
   readonly ended: () => void;
 }
 
-/**
- * After this long without a message from the other side, the next send also pings it. Heartbeats come sooner.
- */
+/** If nothing has arrived from the peer for this long, the next send also sends a ping. Heartbeats are more frequent than this, so they make pings unnecessary. */
 const PING_AFTER_MS = 140;
 /** If a ping has had no response for this long, messages go through the broker. */
-const SLOW_MS = 300;
-/**
- * After this long without a message, the connection may have died unnoticed. It is used again once the other
- * side responds.
- */
-const STALE_MS = 2000;
+const SLOW_AFTER_MS = 300;
+/** If nothing has arrived from the peer for this long, the direct connection may have died unnoticed, and is not used until the peer responds again. */
+const STALE_AFTER_MS = 2000;
 /** If a ping has had no response for this long, the connection counts as broken. */
-const DEAD_MS = 5000;
+const DEAD_AFTER_MS = 5000;
 
-/** The subjects of control messages. They begin with `!`, which no subject of the broker does. */
+/** The subjects of control messages on a direct connection. They begin with `!`, so they can't collide with subjects that are used on the broker. */
 const PING = "!ping";
 const PONG = "!pong";
 const ACCEPT_OFFER = "!take";
 const CONFIRM_ACCEPTANCE = "!taken";
 const CHALLENGE_RESPONSE = "!owner";
 
-/**
- * The messages between two clients of the broker that have a direct connection. Each side accepts only what
- * the broker would let the other one publish.
- */
+/** A session on a direct connection between two clients of the broker. Each client accepts only messages that the broker's permissions would also let the peer publish. */
 export class DirectSession {
   readonly peer: string;
-  /** The subjects for which the other side has proved that it is their receiver. */
+  /** The subjects that the peer has proved to receive, and to which this client may therefore send directly. */
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
@@ -63,14 +55,14 @@ export class DirectSession {
    */
   ownerSecret: string | undefined;
   readonly brokerProbes: BrokerProbes;
-  /** The receivers of the subjects on which the other side may publish. */
-  readonly #granted = new Map<string, LinkReceiver>();
+  /** The subjects to which the peer may publish over this session, each with its local receiver. */
+  readonly #grantedReceivers = new Map<string, LinkReceiver>();
   readonly #responsePrefix: string;
   readonly #partPrefix: string;
   readonly #inboxPrefix: string;
   #lastReceivedAt: number;
   #pingSentAt: number | undefined;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(
     { inbox, peer }: DirectSessionOptions,
@@ -83,28 +75,25 @@ export class DirectSession {
     this.#partPrefix = `${inbox}.s.`;
     this.#inboxPrefix = `${inbox}.i.`;
     dependencies.channel.attach(this.#receive, () => {
-      if (this.#isOver) return;
-      this.#isOver = true;
+      if (this.#isClosed) return;
+      this.#isClosed = true;
       dependencies.ended();
     });
   }
 
   /** Lets the other side publish on `subject`. */
   grant(subject: string, receive: LinkReceiver): void {
-    this.#granted.set(subject, receive);
+    this.#grantedReceivers.set(subject, receive);
   }
 
-  /**
-   * True if the other side accepts a message to this subject of its inbox. It may drop responses on a
-   * connection over which it sends no requests.
-   */
+  /** Whether the peer would accept a direct message to this subject in its inbox. A peer may drop responses that arrive on a connection over which it sends no requests. */
   peerAccepts(privateSubject: string): boolean {
-    return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
+    return this.#grantedReceivers.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
 
   /** True if the other side may publish to this receiver. */
   reaches(receive: LinkReceiver): boolean {
-    return [...this.#granted.values()].includes(receive);
+    return [...this.#grantedReceivers.values()].includes(receive);
   }
 
   /** Sends a message on the direct connection. Returns false if the message has to go through the broker. */
@@ -119,7 +108,7 @@ export class DirectSession {
     return true;
   }
 
-  /** Accepts the offer `id`, and so asks for permission to publish on its subject. */
+  /** Accepts the peer's offer `id` of a direct route, and so asks for permission to publish directly to the offered subject. */
   acceptOffer(id: string, proof: string): void {
     this.#pingIfQuiet(this.dependencies.clock.now());
     this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
@@ -129,37 +118,34 @@ export class DirectSession {
     this.#sendControl(CONFIRM_ACCEPTANCE, `${id} ${proof}`);
   }
 
-  /** Proves that this side owns its inbox, by returning the secret that it got there. */
+  /** Proves that this client owns its inbox, by returning the secret that the peer sent to that inbox through the broker. */
   respondToChallenge(secret: string): void {
     this.#sendControl(CHALLENGE_RESPONSE, secret);
   }
 
-  /** Ends the session without a call of `ended`. */
+  /** Closes the session without calling the `ended` callback. */
   end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.dependencies.channel.close();
   }
 
   /** True if a ping has had no response for so long that the connection counts as broken. */
   get isDead(): boolean {
-    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#pingSentAt > DEAD_MS;
+    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#pingSentAt > DEAD_AFTER_MS;
   }
 
   /** True if the other side has sent nothing for a long time, although it was pinged. */
   get isUnresponsive(): boolean {
-    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_MS;
+    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_AFTER_MS;
   }
 
-  /**
-   * True if messages have to go through the broker. Reading it pings the other side if that has been quiet.
-   * This needs no timer, because only a side that sends has to know whether the other one still receives.
-   */
+  /** True if the direct connection is too slow, so that messages have to go through the broker. As a side effect, pings the peer if the peer has been quiet. No timer is needed, because only a client that sends has to know whether the peer still receives. */
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
     this.#pingIfQuiet(now);
-    return this.isUnresponsive || now - (this.#pingSentAt ?? now) > SLOW_MS || channel.isFull;
+    return this.isUnresponsive || now - (this.#pingSentAt ?? now) > SLOW_AFTER_MS || channel.isFull;
   }
 
   #pingIfQuiet(now: number): void {
@@ -173,29 +159,27 @@ export class DirectSession {
   }
 
   readonly #receive = (message: LinkMessage): void => {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const { subject } = message;
-    // These three control messages don't show that the connection works: the other side sends them even if
-    // nothing reaches it.
+    // PING, ACCEPT_OFFER and CHALLENGE_RESPONSE don't prove that the connection works in both directions: the peer sends them even if nothing from this client reaches it.
     if (subject === PING) return this.#sendControl(PONG, "");
     if (subject !== ACCEPT_OFFER && subject !== CHALLENGE_RESPONSE) {
       this.#lastReceivedAt = this.dependencies.clock.now();
       this.#pingSentAt = undefined;
       this.brokerProbes.recordPeerActivity();
     }
-    const granted = this.#granted.get(subject);
-    if (granted !== undefined) return granted(message);
-    // Only a peer that serves a subject for this side may send responses. The broker has the same rule for
-    // applications.
-    const isOpen = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
-    const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpen;
+    const grantedReceiver = this.#grantedReceivers.get(subject);
+    if (grantedReceiver !== undefined) return grantedReceiver(message);
+    // The peer may send responses only if it serves a subject to which this client sends. The broker has the same rule for applications.
+    const isOpenToAnyPeer = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
+    const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpenToAnyPeer;
     if (isAllowed) return this.dependencies.receivePrivate(message);
-    const [first = "", proof = ""] = decodeUtf8(message.payload).split(" ");
-    if (subject === ACCEPT_OFFER) this.dependencies.onOfferAccepted(first, proof);
-    else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.onAcceptanceConfirmed(first, proof);
+    const [offerIdOrSecret = "", proof = ""] = decodeUtf8(message.payload).split(" ");
+    if (subject === ACCEPT_OFFER) this.dependencies.onOfferAccepted(offerIdOrSecret, proof);
+    else if (subject === CONFIRM_ACCEPTANCE) this.dependencies.onAcceptanceConfirmed(offerIdOrSecret, proof);
     else if (subject === CHALLENGE_RESPONSE) {
-      this.ownsInbox ||= first === this.ownerSecret;
-      this.dependencies.onChallengeResponse(first);
+      this.ownsInbox ||= offerIdOrSecret === this.ownerSecret;
+      this.dependencies.onChallengeResponse(offerIdOrSecret);
     }
   };
 }

@@ -16,7 +16,7 @@ import { ADDRESSES_MAX } from "./peer-channels";
  * other side receives there.
  */
 
-/** The name of the header that carries a hello. Releases that don't know it ignore it. */
+/** The header that carries a hello: a sender's request for a direct connection to the message's receiver. Older releases ignore the header. */
 export const HELLO_HEADER = "Quorate-Direct";
 
 export interface DirectHello {
@@ -26,9 +26,9 @@ export interface DirectHello {
   readonly secret: string;
 }
 
-/** The response to a hello. It is sent as JSON, so the names of its fields are part of the protocol. */
+/** A receiver's offer of a direct connection, in response to a sender's request (hello). The offer is sent as JSON, so its field names are part of the protocol. */
 export interface Offer {
-  /** The number of the hello to which this offer responds. */
+  /** The sequence number of the hello (the request for a direct connection) to which this offer responds. */
   readonly greeting: number;
   readonly id: string;
   readonly secret: string;
@@ -37,21 +37,18 @@ export interface Offer {
   readonly addresses: readonly string[];
 }
 
-const SECRET = /^[\w-]{16,64}$/;
+const SECRET_FORMAT = /^[\w-]{16,64}$/;
 
 export function encodeHello({ number, inbox, secret }: DirectHello): string {
   return `${number} ${secret} ${inbox}`;
 }
 
-/**
- * Reads the hello from a message's headers. Returns `undefined` if there is none, or it has an unknown
- * format.
- */
+/** Reads a sender's request for a direct connection (its hello) from a message's headers. Returns `undefined` if the header is missing or has an unknown format. */
 export function readHello(headers: Headers | undefined): DirectHello | undefined {
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
   const [number = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
-  if (!/^\d{1,15}$/.test(number) || !SECRET.test(secret) || inbox === "" || extraFields.length > 0)
+  if (!/^\d{1,15}$/.test(number) || !SECRET_FORMAT.test(secret) || inbox === "" || extraFields.length > 0)
     return undefined;
   return { number: Number(number), secret, inbox };
 }
@@ -60,7 +57,7 @@ export function encodeOffer(offer: Offer): Uint8Array {
   return utf8(JSON.stringify(offer));
 }
 
-/** Decodes an offer. Returns `undefined` if it has an unknown format. */
+/** Decodes a receiver's offer of a direct connection. Returns `undefined` if the format is unknown. */
 export function decodeOffer(payload: Uint8Array): Offer | undefined {
   let offer: Partial<Record<keyof Offer, unknown>> | null;
   try {
@@ -70,22 +67,19 @@ export function decodeOffer(payload: Uint8Array): Offer | undefined {
   }
   const { greeting, id, secret, inbox, addresses } = offer ?? {};
   if (typeof greeting !== "number" || typeof inbox !== "string" || inbox === "") return undefined;
-  if (typeof id !== "string" || !SECRET.test(id)) return undefined;
-  if (typeof secret !== "string" || !SECRET.test(secret)) return undefined;
+  if (typeof id !== "string" || !SECRET_FORMAT.test(id)) return undefined;
+  if (typeof secret !== "string" || !SECRET_FORMAT.test(secret)) return undefined;
   if (!Array.isArray(addresses) || addresses.length > ADDRESSES_MAX) return undefined;
   if (!addresses.every((address) => typeof address === "string")) return undefined;
   return { greeting, id, secret, inbox, addresses };
 }
 
-/** Derives the key of a channel from the secrets of the hello and of the offer. */
+/** Derives the shared key of a direct connection from the two secrets of its handshake: the sender's (from the hello) and the receiver's (from the offer). */
 export function channelKey(helloSecret: string, offerSecret: string): Uint8Array {
   return createHmac("sha256", helloSecret).update(offerSecret).digest();
 }
 
-/**
- * Returns an HMAC that proves knowledge of `key` without revealing it. Each side and step must have a `text`
- * of its own.
- */
+/** Returns an HMAC that proves knowledge of `key` without revealing the key. Each side and each step of a handshake must use a different `text`. */
 export function createProof(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }

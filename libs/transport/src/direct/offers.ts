@@ -4,25 +4,25 @@ import { channelKey, verifyProof, createProof, type DirectHello, type Offer } fr
 import type { PeerChannel, PeerChannels } from "./peer-channels";
 import type { DirectSession } from "./direct-session";
 
-/** How long an offer is valid, in milliseconds. */
+/** How long an offer of a direct connection is valid, in milliseconds. */
 const OFFER_TTL_MS = 10_000;
-/** The most pending offers. Further hellos get no offer, so their senders keep using the broker for now. */
+/** The maximum number of pending offers of a direct connection. Beyond it, requests for a direct connection get no offer, so their senders keep using the broker for now. */
 const OFFERS_MAX = 1024;
 
 interface PendingOffer {
   readonly subject: string;
   readonly receive: LinkReceiver;
-  /** The inbox of the client that sent the hello. */
+  /** The inbox of the client that asked for the direct connection. */
   readonly inbox: string;
   readonly key: Uint8Array;
-  /** How many hellos this client had sent when it made the offer. */
+  /** How many requests for direct connections (hellos) this client had sent when it made the offer. Used to decide which client dials. */
   readonly hellosSent: number;
   readonly end: () => void;
 }
 
-/** The offers that this client has made, until they are accepted or expire. */
+/** Tracks the offers of direct connections that this client has made, until they are accepted or expire. */
 export class Offers {
-  readonly #pending = new Map<string, PendingOffer>();
+  readonly #pendingOffers = new Map<string, PendingOffer>();
 
   constructor(
     private readonly channels: PeerChannels,
@@ -33,11 +33,11 @@ export class Offers {
   ) {}
 
   /**
-   * Creates the offer that responds to a hello.
+   * Creates an offer of a direct connection, in response to a sender's request (hello).
    *
-   * @param subject The subject on which the hello came.
-   * @param hellosSent How many hellos this client has sent.
-   * @returns `undefined` if there can't be a connection.
+   * @param subject The subject on which the hello arrived.
+   * @param hellosSent How many hellos this client has sent itself.
+   * @returns `undefined` if this process doesn't listen for direct connections, or has too many pending offers.
    */
   make(
     subject: string,
@@ -46,47 +46,44 @@ export class Offers {
     hellosSent: number,
   ): Omit<Offer, "inbox"> | undefined {
     const { addresses } = this.channels;
-    if (addresses.length === 0 || this.#pending.size >= OFFERS_MAX) return undefined;
+    if (addresses.length === 0 || this.#pendingOffers.size >= OFFERS_MAX) return undefined;
     const { inbox } = hello;
     const id = this.randomSecret();
     const secret = this.randomSecret();
     const key = channelKey(hello.secret, secret);
-    const expected = this.channels.expect({ id, key }, (channel) => {
-      this.#end(id);
+    const channelExpectation = this.channels.expect({ id, key }, (channel) => {
+      this.#removeOffer(id);
       this.accepted(inbox, channel).grant(subject, receive);
     });
-    const timer = this.clock.setTimer(OFFER_TTL_MS, () => this.#end(id));
-    const end = (): void => {
+    const timer = this.clock.setTimer(OFFER_TTL_MS, () => this.#removeOffer(id));
+    const cancelOffer = (): void => {
       timer.cancel();
-      expected.cancel();
+      channelExpectation.cancel();
     };
-    this.#pending.set(id, { subject, receive, inbox, key, hellosSent, end });
+    this.#pendingOffers.set(id, { subject, receive, inbox, key, hellosSent, end: cancelOffer });
     return { greeting: hello.number, id, secret, addresses };
   }
 
   /** Returns the newest pending offer to the client with this inbox. */
   latestTo(inbox: string): Pick<PendingOffer, "hellosSent"> | undefined {
-    return [...this.#pending.values()].findLast((offer) => offer.inbox === inbox);
+    return [...this.#pendingOffers.values()].findLast((offer) => offer.inbox === inbox);
   }
 
-  /**
-   * Handles the acceptance of an offer on an open session. It counts only if the other side proves that it
-   * got the offer.
-   */
+  /** Handles a peer's acceptance of an offer, which arrives on an already open direct connection. The acceptance counts only if the peer proves that it received the offer. */
   handleAcceptance(session: DirectSession, id: string, proof: string): void {
-    const offer = this.#pending.get(id);
+    const offer = this.#pendingOffers.get(id);
     if (offer?.inbox !== session.peer || !verifyProof(proof, offer.key, "take")) return;
-    this.#end(id);
+    this.#removeOffer(id);
     session.grant(offer.subject, offer.receive);
     session.confirm(id, createProof(offer.key, "taken"));
   }
 
   endAll(): void {
-    for (const id of [...this.#pending.keys()]) this.#end(id);
+    for (const id of [...this.#pendingOffers.keys()]) this.#removeOffer(id);
   }
 
-  #end(id: string): void {
-    this.#pending.get(id)?.end();
-    this.#pending.delete(id);
+  #removeOffer(id: string): void {
+    this.#pendingOffers.get(id)?.end();
+    this.#pendingOffers.delete(id);
   }
 }

@@ -2,16 +2,16 @@ import { BackOff } from "@quorate/base";
 import type { DirectSession } from "./direct-session";
 import type { DirectHello } from "./handshake";
 
-/** An offer that this client has accepted, and that the other side has yet to confirm. */
+/** An offer of a direct connection that this client has accepted, and whose acceptance the peer has yet to confirm. */
 export interface AcceptedOffer {
   readonly id: string;
   readonly key: Uint8Array;
 }
 
-/** How the messages to one subject travel: over a session, or through the broker. */
+/** How the messages to one subject travel: over a direct connection (`session`), or through the broker. */
 export class SubjectRoute {
   session: DirectSession | undefined;
-  /** The last hello that was sent, until its offer arrives. */
+  /** The last request for a direct connection (hello) that was sent, until the receiver's offer arrives. */
   pendingHello: DirectHello | undefined;
   acceptedOffer: AcceptedOffer | undefined;
   #nextHelloAt = -Infinity;
