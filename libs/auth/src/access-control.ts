@@ -11,10 +11,7 @@ export class AccessControl {
 
   constructor(readonly state: AuthState) {}
 
-  /**
-   * Checks that the caller is a valid user. Returns the error, or `undefined` if it is one or authentication
-   * is off.
-   */
+  /** Checks that the caller is logged in as an existing user. Returns the error, or `undefined` if the login is valid or authentication is off. */
   checkUser(caller: Caller | undefined): AccessError | undefined {
     return this.#check(caller, "user-not-found", () => true);
   }
@@ -50,7 +47,7 @@ export class AccessControl {
    */
   #check(
     caller: Caller | undefined,
-    unknownUserCode: AccessErrorCode,
+    errorCodeForUnknownUser: AccessErrorCode,
     isAllowed: (user: string) => boolean,
   ): AccessError | undefined {
     const { isEnabled, revision, users } = this.state;
@@ -58,7 +55,7 @@ export class AccessControl {
     if (caller === undefined || caller.user === "") return { code: "user-name-empty" };
     if (caller.revision !== undefined && caller.revision < revision) return { code: "auth-revision-old" };
     const user = users.get(caller.user);
-    if (user === undefined) return { code: unknownUserCode };
+    if (user === undefined) return { code: errorCodeForUnknownUser };
     if (caller.since !== undefined && caller.since !== user.since) return { code: "invalid-auth-token" };
     return isAllowed(caller.user) ? undefined : { code: "permission-denied" };
   }

@@ -2,7 +2,7 @@ import { bytesToHex, decodeUtf8, utf8 } from "@quorate/base";
 import type { AuthState } from "./auth-state";
 import type { Access, KeyPermission, Role, User } from "./types";
 
-/** The state as JSON, so that an operator can read it with any tool. Keys are in hexadecimal. */
+/** The stored form of users and roles. The form is JSON, so that an operator can read it with any tool. Keys are in hexadecimal. */
 interface StoredAuth {
   readonly format: number;
   readonly enabled: boolean;
@@ -15,7 +15,7 @@ interface StoredAuth {
   }[];
 }
 
-/** The newest format that this build reads. */
+/** The newest format version of the stored users and roles that this build can read. */
 export const AUTH_FORMAT = 1;
 
 /** Encodes users and roles as JSON. The encoding is deterministic: equal states give equal bytes. */

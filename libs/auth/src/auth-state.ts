@@ -21,15 +21,13 @@ export interface AuthState {
    * when the token key is replaced.
    */
   readonly revision: number;
-  /**
-   * The key, in hexadecimal, with which gateways sign tokens. Empty before the first `enable`, and from a
-   * restore to the first login.
-   */
+  /** The key, in hexadecimal, with which gateways sign tokens. The key is empty until authentication is first enabled. After a restore from a backup it is empty until the first login. */
   readonly tokenKey: string;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
 }
 
+/** The initial state: authentication is off, and there are no users or roles. */
 export const NO_AUTH: AuthState = {
   isEnabled: false,
   revision: 1,
@@ -38,10 +36,7 @@ export const NO_AUTH: AuthState = {
   roles: new Map(),
 };
 
-/**
- * Returns a number that grows with every change of the state. The revision doesn't when authentication is
- * turned on.
- */
+/** Returns a number that grows with every change of the auth state. The auth revision alone is not enough, because enabling authentication doesn't increase it. */
 export function authVersionOf({ revision, isEnabled }: AuthState): number {
   return 2 * revision + Number(isEnabled);
 }
@@ -67,7 +62,7 @@ export function createAuthState(
   };
 }
 
-/** Returns the next state, which is `state` itself if nothing changes, or etcd's error. */
+/** Applies a command to the users and roles. Returns the next state (the same object if nothing changes), or the error that etcd would return. */
 export function changeAuth(state: AuthState, command: AuthCommand): AuthState | AuthError {
   const change = computeChange(state, command);
   if (typeof change === "string") return { code: change };
@@ -114,8 +109,7 @@ function setTokenKey(
 ): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members check each caller's `since` and auth revision, so old tokens stop working even at gateways that
-  // still have the old key.
+  // Members reject a token that is older than its user's `since` revision or than the auth revision. Raising both invalidates old tokens, even at gateways that still have the old signing key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };
@@ -132,7 +126,7 @@ function changeUser(
     const { passwordHash, noPassword } = command;
     return withUser(state, { name, passwordHash, noPassword, roles: [], since: state.revision + 1 });
   }
-  // While authentication is on, somebody must be able to turn it off.
+  // While authentication is on, the root user must keep the root role, so that somebody can still turn authentication off.
   const isProtectedRoot = state.isEnabled && name === ROOT;
   if (isProtectedRoot && command.action === "user-delete") return "invalid-auth-management";
   if (isProtectedRoot && command.action === "user-revoke-role" && command.role === ROOT)
@@ -141,7 +135,7 @@ function changeUser(
   if (user === undefined) return "user-not-found";
   switch (command.action) {
     case "user-delete":
-      return { revision: state.revision + 1, users: without(state.users, name) };
+      return { revision: state.revision + 1, users: copyWithoutEntry(state.users, name) };
     case "user-change-password":
       return withUser(state, { ...user, passwordHash: command.passwordHash, since: state.revision + 1 });
     case "user-grant-role": {
@@ -178,12 +172,12 @@ function changeRole(
   switch (command.action) {
     case "role-delete": {
       const users = [...state.users].map(([key, user]) => [key, withoutRole(user, name)] as const);
-      return { revision: state.revision + 1, roles: without(state.roles, name), users: new Map(users) };
+      return { revision: state.revision + 1, roles: copyWithoutEntry(state.roles, name), users: new Map(users) };
     }
     case "role-grant-permission": {
       const permission = command.permission!;
-      const others = role.permissions.filter((other) => !isSameRange(other, permission));
-      return withRole(state, { name, permissions: [...others, permission].sort(compareRanges) });
+      const permissionsOfOtherRanges = role.permissions.filter((other) => !isSameRange(other, permission));
+      return withRole(state, { name, permissions: [...permissionsOfOtherRanges, permission].sort(compareRanges) });
     }
     case "role-revoke-permission": {
       const permissions = role.permissions.filter((other) => !isSameRange(other, command.range));
@@ -207,7 +201,7 @@ function withoutRole(user: User, role: string): User {
   return { ...user, roles: user.roles.filter((other) => other !== role) };
 }
 
-function without<Entry>(map: ReadonlyMap<string, Entry>, name: string): ReadonlyMap<string, Entry> {
+function copyWithoutEntry<Entry>(map: ReadonlyMap<string, Entry>, name: string): ReadonlyMap<string, Entry> {
   return new Map([...map].filter(([other]) => other !== name));
 }
 
@@ -235,7 +229,7 @@ function compareRanges(a: Range, b: Range): number {
 }
 
 function rangeEndOrEmpty({ rangeEnd }: Range): Uint8Array {
-  return rangeEnd ?? NO_END;
+  return rangeEnd ?? EMPTY_RANGE_END;
 }
 
-const NO_END = new Uint8Array(0);
+const EMPTY_RANGE_END = new Uint8Array(0);

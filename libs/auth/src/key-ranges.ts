@@ -18,23 +18,23 @@ export class KeyRanges {
     this.#intervals = mergeIntervals(ranges.map(toInterval).filter((interval) => !isEmpty(interval)));
   }
 
-  /** True if every key of the range is in the set. As in etcd, false if no key can be in the range. */
+  /** True if every key of the range is in the set. As in etcd, the result is false for an empty range (one whose end is not above its start). */
   covers(range: KeyRange): boolean {
-    const requested = toInterval(range);
-    if (isEmpty(requested)) return false;
+    const requestedInterval = toInterval(range);
+    if (isEmpty(requestedInterval)) return false;
     let low = 0;
     let high = this.#intervals.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareBytes(this.#intervals[middle]!.start, requested.start) <= 0) low = middle + 1;
+      if (compareBytes(this.#intervals[middle]!.start, requestedInterval.start) <= 0) low = middle + 1;
       else high = middle;
     }
     const candidate = this.#intervals[low - 1];
-    return candidate !== undefined && compareEnds(requested.end, candidate.end) <= 0;
+    return candidate !== undefined && compareEnds(requestedInterval.end, candidate.end) <= 0;
   }
 }
 
-/** True if no key can be in the range. */
+/** True if the range is empty, which means that its end is not above its start. */
 export function isEmptyRange(range: KeyRange): boolean {
   return isEmpty(toInterval(range));
 }
@@ -50,14 +50,14 @@ function isEmpty({ start, end }: Interval): boolean {
 }
 
 function mergeIntervals(intervals: readonly Interval[]): readonly Interval[] {
-  const result: Interval[] = [];
+  const mergedIntervals: Interval[] = [];
   for (const interval of [...intervals].sort((a, b) => compareBytes(a.start, b.start))) {
-    const last = result.at(-1);
-    if (last === undefined || compareEnds(interval.start, last.end) > 0) result.push(interval);
-    else if (compareEnds(interval.end, last.end) > 0)
-      result[result.length - 1] = { start: last.start, end: interval.end };
+    const lastMerged = mergedIntervals.at(-1);
+    if (lastMerged === undefined || compareEnds(interval.start, lastMerged.end) > 0) mergedIntervals.push(interval);
+    else if (compareEnds(interval.end, lastMerged.end) > 0)
+      mergedIntervals[mergedIntervals.length - 1] = { start: lastMerged.start, end: interval.end };
   }
-  return result;
+  return mergedIntervals;
 }
 
 /** Compares two interval ends. `undefined` (no upper bound) is higher than any key. */

@@ -1,4 +1,4 @@
-/** The user and the role that may do everything. */
+/** The name of both the superuser and the superuser role, as in etcd. */
 export const ROOT = "root";
 
 /** What a role may do with the keys of a range. */
@@ -16,7 +16,7 @@ export interface KeyPermission {
 
 export interface Role {
   readonly name: string;
-  /** Ordered by key and range end. */
+  /** The role's permissions, sorted by key and then by range end. */
   readonly permissions: readonly KeyPermission[];
 }
 
@@ -26,12 +26,9 @@ export interface User {
   readonly passwordHash: string;
   /** The user can only log in by a client certificate. */
   readonly noPassword: boolean;
-  /** Ordered by name. */
+  /** The names of the user's roles, sorted. */
   readonly roles: readonly string[];
-  /**
-   * The auth revision that created the user, or last changed the password or the token signing key. Tokens
-   * issued before it are invalid.
-   */
+  /** The auth revision from which this user's tokens are valid. It is set when the user is created, when the password changes, and when the token signing key is replaced. */
   readonly since: number;
 }
 
@@ -44,10 +41,7 @@ export interface Caller {
    * users or roles. `undefined` means that the login survives such changes.
    */
   readonly revision: number | undefined;
-  /**
-   * The user's `since` at the time of a login with a password. `undefined` means that the login doesn't
-   * depend on the password.
-   */
+  /** For a login with a password: the auth revision at which that password became valid (`User.since`). `undefined` means that the login doesn't depend on the password. */
   readonly since: number | undefined;
 }
 
@@ -56,13 +50,10 @@ export const SYSTEM: Caller = { user: ROOT, revision: undefined, since: undefine
 
 /** A command that changes users or roles, or turns authentication on or off. */
 export type AuthCommand =
-  /** @param tokenKey Random bytes in hexadecimal, with which gateways sign tokens. */
+  /** Turns authentication on. `tokenKey` has random bytes in hexadecimal, with which gateways sign tokens. */
   | { readonly action: "enable"; readonly tokenKey: string }
   | { readonly action: "disable" }
-  /**
-   * @param replaces Whether an existing token key is replaced. If false, the key is set only if the cluster
-   *   has none.
-   */
+  /** Sets the key with which gateways sign tokens. If `replaces` is false, the key is set only if the cluster has no key yet. */
   | { readonly action: "set-token-key"; readonly tokenKey: string; readonly replaces: boolean }
   | {
       readonly action: "user-add";
@@ -87,7 +78,7 @@ export type AuthCommand =
       readonly range: Pick<KeyPermission, "key" | "rangeEnd">;
     };
 
-/** Why a change was refused. */
+/** The reasons for refusing a change of users or roles. */
 export type AuthChangeErrorCode =
   | "root-user-missing"
   | "root-role-missing"
@@ -103,7 +94,7 @@ export type AuthChangeErrorCode =
   /** The change would lock everybody out, or the permission's range is empty. */
   | "invalid-auth-management";
 
-/** Why a caller was refused. */
+/** The reasons for denying a caller access. */
 export type AccessErrorCode =
   /** The caller has not logged in. etcd reports this with its message for an empty user name. */
   | "user-name-empty"

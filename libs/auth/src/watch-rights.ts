@@ -4,31 +4,24 @@ import type { AccessErrorCode, Caller, KeyPermission } from "./types";
 
 type KeyRange = Pick<KeyPermission, "key" | "rangeEnd">;
 
-/** The login under which the watches of a stream were opened. */
+/** The login under which the watches of one watch stream were opened. */
 interface WatchLogin {
   readonly user: string;
-  /** The user's `since` at the last check. It is `undefined` if a client certificate identifies the user. */
+  /** The auth revision at which the user's password became valid (`User.since`), as of the last check. `undefined` if a client certificate identifies the user. */
   readonly since: number | undefined;
-  /**
-   * The auth revision of the last check. It is `undefined` for a simple token: such a token contains `since`,
-   * so a new password ends its watches.
-   */
+  /** The auth revision at the last permission check. `undefined` for etcd's "simple" tokens: such a token is tied to the password, so a password change ends its watches. */
   readonly checkedRevision: number | undefined;
 }
 
-/**
- * Authorizes the watches of one stream, in gateways and fan-outs alike. A new watch needs a login that is
- * still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read
- * permission.
- */
+/** Authorizes the watches of one watch stream, in gateways and in watch fan-out processes. A new watch needs a login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read permission. */
 export class WatchRights {
   #login: WatchLogin | undefined;
 
   /**
-   * @param identify Returns the stream's caller, or the reason why its token is now refused. It is called
+   * @param identifyCaller Returns the stream's caller, or the reason why its token is now refused. It is called
    *   only while authentication is on.
    */
-  constructor(private readonly identify: (access: AccessControl) => Caller | AccessErrorCode) {}
+  constructor(private readonly identifyCaller: (access: AccessControl) => Caller | AccessErrorCode) {}
 
   /**
    * Returns the user who owns the stream's watches, or `undefined` if authentication is off or the login is
@@ -36,7 +29,7 @@ export class WatchRights {
    */
   currentUser(access: AccessControl): string | undefined {
     if (!access.state.isEnabled) return undefined;
-    const caller = this.#login ?? this.identify(access);
+    const caller = this.#login ?? this.identifyCaller(access);
     return typeof caller === "string" ? undefined : caller.user;
   }
 
@@ -47,7 +40,7 @@ export class WatchRights {
   checkNewWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;
-    const caller = this.identify(access);
+    const caller = this.identifyCaller(access);
     if (typeof caller === "string") return caller;
     const usesCertificate = caller.since === undefined && caller.revision === undefined;
     const since = usesCertificate ? undefined : state.users.get(caller.user)?.since;
@@ -65,7 +58,7 @@ export class WatchRights {
    */
   checkOpenWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     if (!access.state.isEnabled) return undefined;
-    // The watches began while authentication was off.
+    // No login is recorded if the watches began while authentication was off. They are then checked like new watches.
     if (this.#login === undefined) return this.checkNewWatch(access, ranges);
     this.#login = followPasswordChange(this.#login, access.state);
     const { user, since } = this.#login;
@@ -76,9 +69,7 @@ export class WatchRights {
 /**
  * Updates the login after a password change, so that watches opened with a JSON Web Token stay open.
  *
- * A user who was deleted and created again also has a new `since`, but must not inherit the watches. The two
- * cases can be told apart because re-creating a user takes one auth revision before `since` (to delete the
- * old user) and one after it (to grant a role).
+ * A password change gives the user a new `since` revision. So does deleting and re-creating the user, but then the new user must not inherit the watches. The two cases can be told apart because re-creation takes two more auth revisions: one before `since` (to delete the old user) and one after it (to grant a role).
  */
 function followPasswordChange(login: WatchLogin, { users, revision }: AuthState): WatchLogin {
   const since = users.get(login.user)?.since;

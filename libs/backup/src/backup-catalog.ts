@@ -6,12 +6,12 @@ import type { BackupRecord, Manifest } from "./manifest";
 import { unusableBackupIds } from "./removal-plan";
 import { findCoveredBackups } from "./stream";
 
-type Problem = RepositoryProblem<BackupRecord>;
+type BackupProblem = RepositoryProblem<BackupRecord>;
 
 interface CatalogEntry {
-  /** `undefined` if the manifest can't be read. */
+  /** The backup's metadata, or `undefined` if its manifest can't be read. */
   readonly record: BackupRecord | undefined;
-  readonly problem?: Problem | undefined;
+  readonly problem?: BackupProblem | undefined;
   /**
    * A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote
    * and has not listed yet.
@@ -29,119 +29,109 @@ interface CatalogViews {
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
   readonly covered: ReadonlySet<BackupRecord>;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly BackupProblem[];
 }
 
-/**
- * A backup agent's in-memory index of the backups in its target. A manifest is read once, and again only if a
- * listing shows that the backup's blobs changed. So a new backup costs the same number of requests however
- * many others exist.
- */
+/** A backup agent's in-memory index of the backups in its backup target. A manifest is read once, and is reread only if a listing shows that the backup's blobs changed. So the number of requests for a new backup doesn't grow with the number of existing backups. */
 export class BackupCatalog {
   readonly #entries = new Map<string, CatalogEntry>();
-  #running: RunningCluster | undefined;
+  #runningCluster: RunningCluster | undefined;
   #isLoaded = false;
   #cachedViews: CatalogViews | undefined;
-  #refreshing: Promise<unknown> = Promise.resolve();
+  #lastRefresh: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
 
-  /** True once the store was read. */
+  /** True once the backup target has been listed successfully. */
   get isLoaded(): boolean {
     return this.#isLoaded;
   }
 
   get running(): RunningCluster | undefined {
-    return this.#running;
+    return this.#runningCluster;
   }
 
+  /** The backups, grouped into histories. A history is the series of backups of one cluster. */
   get histories(): readonly History<BackupRecord>[] {
     return this.#views.histories;
   }
 
-  /**
-   * Like `histories`, but including backups that are encrypted with other keys. Those can reveal an unrelated
-   * cluster in the target, or a rollback from before a key rotation.
-   */
+  /** Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal that an unrelated cluster uses the same target, or that the cluster was rolled back before a key rotation. */
   get historiesOfAllKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
-    const others = views.problems.flatMap(({ unverified }) => unverified ?? []);
-    if (others.length === 0) return views.histories;
+    const backupsWithOtherKeys = views.problems.flatMap(({ unverified }) => unverified ?? []);
+    if (backupsWithOtherKeys.length === 0) return views.histories;
     return (views.historiesOfAllKeys ??= groupIntoHistories(
-      [...views.histories.flatMap(({ ownBackups: made }) => made), ...others],
-      this.#running,
+      [...views.histories.flatMap(({ ownBackups }) => ownBackups), ...backupsWithOtherKeys],
+      this.#runningCluster,
     ));
   }
 
-  /**
-   * The history of the running cluster. Until `setRunningCluster` is called, the history that a restore would
-   * choose.
-   */
+  /** The backup history of the running cluster. Before `setRunningCluster` is called, this is the history that a restore would choose. */
   get ownHistory(): History<BackupRecord> | undefined {
     return this.#views.ownHistory;
   }
 
-  /** The usable backups of `ownHistory`, without inherited ones, oldest first. */
+  /** The usable backups of the running cluster, oldest first. Backups that it inherited from a cluster that it replaced are left out. */
   get backups(): readonly BackupRecord[] {
     return this.#views.backups;
   }
 
-  /** The newest of `backups` that has a complete chain. */
+  /** The newest backup that can be restored, because its chain of incremental backups is complete back to a full backup. */
   get newestRestorable(): BackupRecord | undefined {
     return this.#views.newestRestorable;
   }
 
-  /** Segments of `ownHistory` that a merged backup has replaced. `backups` and `histories` leave them out. */
+  /** The segments of the cluster's continuous backup that a merged backup has replaced. The getters `backups` and `histories` leave these segments out. */
   get covered(): ReadonlySet<BackupRecord> {
     return this.#views.covered;
   }
 
-  /** The backups that can't be used, by id. */
-  get problems(): readonly Problem[] {
+  /** The problems of the backups that can't be used, sorted by backup id. */
+  get problems(): readonly BackupProblem[] {
     return this.#views.problems;
   }
 
   /**
-   * Lists the target, to find backups that other processes have added, changed or removed.
+   * Lists the backup target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Also rereads the backups that the store refused before. A listing may not show
-   *   that the cause is gone.
+   * @param retriesUnreadable Whether to reread the backups that the store refused to deliver before. A listing may not show that the cause is gone.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
-  refresh(retriesUnreadable = false): Promise<readonly Problem[]> {
-    // One at a time, or an older listing could undo a newer one.
-    const refreshed = this.#refreshing.then(() => this.#refresh(retriesUnreadable));
-    this.#refreshing = refreshed.catch(() => undefined);
-    return refreshed;
+  refresh(retriesUnreadable = false): Promise<readonly BackupProblem[]> {
+    // Refreshes run one at a time. Otherwise an older listing could overwrite the result of a newer listing.
+    const newProblemsPromise = this.#lastRefresh.then(() => this.#refresh(retriesUnreadable));
+    this.#lastRefresh = newProblemsPromise.catch(() => undefined);
+    return newProblemsPromise;
   }
 
   /**
    * Sets the cluster that is being backed up.
    *
-   * @param running `undefined` if it is no longer known, because another agent backs it up.
+   * @param runningCluster `undefined` if the cluster is no longer known, because another agent backs it up.
    */
-  setRunningCluster(running: RunningCluster | undefined): void {
-    this.#running = running;
+  setRunningCluster(runningCluster: RunningCluster | undefined): void {
+    this.#runningCluster = runningCluster;
     this.#cachedViews = undefined;
   }
 
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
-    const written = this.dependencies.repository.sizesOf(manifest);
-    this.#set(manifest.id, { record: toRecord(manifest), writtenSizes: written });
+    const writtenSizes = this.dependencies.repository.sizesOf(manifest);
+    this.#setOrDeleteEntry(manifest.id, { record: toRecord(manifest), writtenSizes });
   }
 
   /** Records corruption that was found by reading a backup, and that a listing can't show. */
-  markUnusable(record: BackupRecord, error: Problem["error"]): void {
+  markUnusable(record: BackupRecord, error: BackupProblem["error"]): void {
     const entry = this.#entries.get(record.id);
     if (entry !== undefined)
-      this.#set(record.id, { ...entry, problem: { id: record.id, error, manifest: record } });
+      this.#setOrDeleteEntry(record.id, { ...entry, problem: { id: record.id, error, manifest: record } });
   }
 
   /** Makes the next `refresh` read the backup again. */
   forget({ id }: BackupRecord): void {
-    this.#set(id, undefined);
+    this.#setOrDeleteEntry(id, undefined);
   }
 
   /** Makes the next `refresh` read all backups again. */
@@ -155,24 +145,24 @@ export class BackupCatalog {
     this.forget(backup);
   }
 
-  async #refresh(retriesUnreadable: boolean): Promise<readonly Problem[]> {
-    // Backups that this process adds meanwhile may be missing from the listing.
-    const idsBefore = [...this.#entries.keys()];
-    const isKnown = (id: string, listed: ListedBackup): boolean => {
+  async #refresh(retriesUnreadable: boolean): Promise<readonly BackupProblem[]> {
+    // Only backups known before the listing may be dropped. A backup that this process adds during the listing may be missing from it.
+    const idsBeforeListing = [...this.#entries.keys()];
+    const isCachedAndUnchanged = (id: string, listedBackup: ListedBackup): boolean => {
       const entry = this.#entries.get(id);
       if (entry === undefined) return false;
       if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
       if (
         entry.fingerprint === undefined &&
         entry.writtenSizes !== undefined &&
-        isComplete(entry.writtenSizes, listed)
+        isComplete(entry.writtenSizes, listedBackup)
       )
-        entry.fingerprint = listingFingerprint(listed);
-      return entry.fingerprint === listingFingerprint(listed);
+        entry.fingerprint = listingFingerprint(listedBackup);
+      return entry.fingerprint === listingFingerprint(listedBackup);
     };
-    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
+    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isCachedAndUnchanged);
     const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
-    for (const id of idsBefore) if (!listing.has(id)) this.#set(id, undefined);
+    for (const id of idsBeforeListing) if (!listing.has(id)) this.#setOrDeleteEntry(id, undefined);
     const loadedEntries = new Map<string, CatalogEntry>(
       manifests.map((manifest) => [manifest.id, { record: toRecord(manifest) }]),
     );
@@ -184,47 +174,47 @@ export class BackupCatalog {
       });
     }
     for (const [id, entry] of loadedEntries)
-      this.#set(id, { ...entry, fingerprint: listingFingerprint(listing.get(id)!) });
+      this.#setOrDeleteEntry(id, { ...entry, fingerprint: listingFingerprint(listing.get(id)!) });
     this.#isLoaded = true;
     return newProblems;
   }
 
-  #set(id: string, entry: CatalogEntry | undefined): void {
+  #setOrDeleteEntry(id: string, entry: CatalogEntry | undefined): void {
     if (entry === undefined) this.#entries.delete(id);
     else this.#entries.set(id, entry);
     this.#cachedViews = undefined;
   }
 
   get #views(): CatalogViews {
-    return (this.#cachedViews ??= computeViews([...this.#entries.values()], this.#running));
+    return (this.#cachedViews ??= computeViews([...this.#entries.values()], this.#runningCluster));
   }
 }
 
-function computeViews(entries: readonly CatalogEntry[], running: RunningCluster | undefined): CatalogViews {
+function computeViews(entries: readonly CatalogEntry[], runningCluster: RunningCluster | undefined): CatalogViews {
   const records = entries.flatMap(({ record }) => record ?? []);
   const allProblems = entries.flatMap(({ problem }) => problem ?? []);
   const unusableIds = unusableBackupIds({ problems: allProblems });
-  const covered = findCoveredBackups(records, unusableIds);
+  const segmentsReplacedByMerges = findCoveredBackups(records, unusableIds);
   const histories = groupIntoHistories(
-    records.filter((record) => !covered.has(record)),
-    running,
+    records.filter((record) => !segmentsReplacedByMerges.has(record)),
+    runningCluster,
   );
-  const own =
-    running === undefined
+  const ownHistory =
+    runningCluster === undefined
       ? histories.at(-1)
-      : branchesOf(histories, running.lineage).findLast(
-          ({ branch }) => branch.rollbacks === running.branch.rollbacks,
+      : branchesOf(histories, runningCluster.lineage).findLast(
+          ({ branch }) => branch.rollbacks === runningCluster.branch.rollbacks,
         );
-  const backups = (own?.ownBackups ?? []).filter(({ id }) => !unusableIds.has(id));
-  const streams = new Set(own?.backups.map(({ stream }) => stream?.id));
+  const backups = (ownHistory?.ownBackups ?? []).filter(({ id }) => !unusableIds.has(id));
+  const ownStreamIds = new Set(ownHistory?.backups.map(({ stream }) => stream?.id));
   return {
     histories,
-    ownHistory: own,
+    ownHistory,
     backups,
     newestRestorable: [...chainLinksById(backups).values()].at(-1)?.backup,
-    covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
+    covered: new Set([...segmentsReplacedByMerges].filter(({ stream }) => ownStreamIds.has(stream?.id))),
     problems: allProblems
-      .filter(({ manifest }) => manifest === undefined || !covered.has(manifest))
+      .filter(({ manifest }) => manifest === undefined || !segmentsReplacedByMerges.has(manifest))
       .sort((a, b) => (a.id < b.id ? -1 : 1)),
   };
 }

@@ -5,15 +5,12 @@ import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { KeyFileError } from "./errors";
 
 const KEY_BYTES = 32;
-/** The maximum size of a key file: that of a thousand keys. */
-const FILE_BYTES_MAX = 64 * 1024;
+/** The maximum size of a key file. It is enough for about a thousand keys in hexadecimal. */
+const KEY_FILE_BYTES_MAX = 64 * 1024;
 const HEX_KEY = /^[0-9a-f]{64}$/i;
 /** The permission bits of the group and of other users. */
 const GROUP_AND_OTHER_BITS = 0o077;
-/**
- * The forbidden bits for a file owned by root. Its group may read it, because Kubernetes mounts secrets that
- * way for non-root users.
- */
+/** The permission bits that a key file must not have if root owns it. The file's group may read it, because Kubernetes mounts secrets that way for non-root users. */
 const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
 
 /**
@@ -22,7 +19,7 @@ const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
  */
 export class BackupKey {
   readonly #bytes: Uint8Array;
-  /** Identifies the key without revealing it: the beginning of a hash. */
+  /** The key id, which is a prefix of the key's SHA-256 hash. The id identifies the key without revealing it. */
   readonly id: string;
 
   /**
@@ -52,7 +49,7 @@ export class BackupKey {
       const { mode, uid } = stats;
       if (!isPrivate(mode, { owner: uid, user: process.geteuid?.() ?? uid }))
         throw new KeyFileError(path, `others may read it (mode ${(mode & 0o777).toString(8)}): chmod 600 it`);
-      content = await readSmallFileAsync(path, FILE_BYTES_MAX);
+      content = await readSmallFileAsync(path, KEY_FILE_BYTES_MAX);
     } catch (error) {
       if (error instanceof KeyFileError) throw error;
       if (error instanceof FileTooLargeError) throw new KeyFileError(path, "it is too large to be a key");
@@ -72,18 +69,18 @@ export class BackupKey {
     const lines = decodeTextFile(content)
       .split("\n")
       .map((line) => line.replace(/#.*/, "").trim());
-    const [first, ...former] = lines
+    const [currentKeyBytes, ...formerKeyBytes] = lines
       .filter((line) => HEX_KEY.test(line))
       .map((line) => Buffer.from(line, "hex"));
-    if (first === undefined) {
-      const kind = detectFileKind(content);
-      const what = kind === undefined ? "holds" : `is ${kind}, and holds`;
+    if (currentKeyBytes === undefined) {
+      const fileKind = detectFileKind(content);
+      const verbPhrase = fileKind === undefined ? "holds" : `is ${fileKind}, and holds`;
       throw new KeyFileError(
         path,
-        `it ${what} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
+        `it ${verbPhrase} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
       );
     }
-    // If a mistyped first line were skipped, new backups would get the key that it is to replace.
+    // Malformed lines are errors. If a mistyped new key in the first line were skipped, new backups would still be encrypted with the old key.
     const badLineIndex = lines.findIndex((line) => line !== "" && !HEX_KEY.test(line));
     if (badLineIndex >= 0)
       throw new KeyFileError(
@@ -91,22 +88,22 @@ export class BackupKey {
         `its line ${badLineIndex + 1} is neither a key of 64 hexadecimal digits nor a comment that begins with #`,
       );
     return new BackupKey(
-      first,
-      former.map((bytes) => new BackupKey(bytes)),
+      currentKeyBytes,
+      formerKeyBytes.map((bytes) => new BackupKey(bytes)),
     );
   }
 
-  /** Its own id, and then those of the former keys. */
+  /** The id of the current key, followed by the ids of the former keys. */
   get ids(): string[] {
     return [this, ...this.formerKeys].map(({ id }) => id);
   }
 
-  /** Returns this key or a former one. */
+  /** Returns the key with this id, which may be the current key or a former key. */
   findById(id: string): BackupKey | undefined {
     return [this, ...this.formerKeys].find((key) => key.id === id);
   }
 
-  /** Derives a key for one purpose. This key can't be computed from it. */
+  /** Derives a subkey for one purpose with HKDF. The backup key can't be computed from the subkey. */
   derive(purpose: string, salt: Uint8Array = new Uint8Array(0)): Uint8Array {
     return new Uint8Array(hkdfSync("sha256", this.#bytes, salt, `quorate backup ${purpose}`, KEY_BYTES));
   }

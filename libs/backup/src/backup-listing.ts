@@ -1,4 +1,4 @@
-/** What listings of the store tell about each backup, without reading it. */
+/** This module lists the blob store to learn which backups exist, without reading any blob. */
 import {
   FLOOR_MARKER_PREFIX,
   segmentDirectoryPath,
@@ -26,58 +26,57 @@ export interface ListedBackup
   listingError?: BlobUnreadableError;
 }
 
-/** A directory of segments, as a listing shows it. See `segment-directories.ts`. */
+/** A directory with segments of a continuous backup, as a listing shows it. See `segment-directories.ts`. */
 export interface ListedDirectory {
   readonly name: string;
-  /** Its marker blobs: first those that mark it as open, then its floor markers. */
+  /** The directory's marker blobs. The markers that flag the directory as open come first, followed by the floor markers, which record its lowest sequence number. */
   readonly markers: readonly BlobInfo[];
-  /** The lowest number that a backup in this directory can still have. */
+  /** The lowest sequence number that a backup in this directory can still have. */
   readonly floor: number;
   readonly backups: readonly ListedBackup[];
 }
 
 export interface ClusterListing {
-  /** All backups and unfinished data, by id. */
+  /** All backups by id, including unfinished backups that have data but no manifest. */
   readonly backups: Map<string, ListedBackup>;
   readonly directories: readonly ListedDirectory[];
 }
 
 /**
- * Lists all backups of a cluster. Merging moves changes from single segments to merged segments, and from
- * there to permanent backups. Listing them in that order misses no change that moves during the listing.
+ * Lists all backups of a cluster. A continuous backup writes small segments, which are merged into larger segments and finally into permanent backups. The three kinds are listed in that order, so a merge during the listing can't hide any change.
  *
  * @throws {BlobStoreError}
  */
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
   const markersByDirectory = new Map<string, BlobInfo[]>();
-  const markersOf = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
+  const getOrCreateMarkerList = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
   for await (const blob of store.list(`${cluster}/${OPEN_MARKERS_DIRECTORY}/`, (refusal) =>
-    markersOf(refusal.blob),
+    getOrCreateMarkerList(refusal.blob),
   ))
-    markersOf(blob.name).push(blob);
+    getOrCreateMarkerList(blob.name).push(blob);
   // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs
   // are lost.
   if (store.hasNoDeleteMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) =>
-      markersOf(refusal.blob),
+      getOrCreateMarkerList(refusal.blob),
     ))
-      if (parseBackupName(name) !== undefined) markersOf(name);
-  const listAll = (isMerged: boolean): Promise<ListedDirectory[]> =>
+      if (parseBackupName(name) !== undefined) getOrCreateMarkerList(name);
+  const listSegmentDirectories = (isMerged: boolean): Promise<ListedDirectory[]> =>
     inParallel(
       [...markersByDirectory].filter(([name]) => name.includes("-merged-") === isMerged),
       ([name, markers]) => listSegmentDirectory(store, cluster, name, markers),
     );
-  const directories = [...(await listAll(false)), ...(await listAll(true))];
-  const permanent = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
+  const directories = [...(await listSegmentDirectories(false)), ...(await listSegmentDirectories(true))];
+  const permanentBackups = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
-  // An operator may have copied a segment out of its directory.
-  for (const backup of [...permanent.flat(), ...directories.flatMap((directory) => directory.backups)])
+  // The same backup id can appear twice, because an operator may have copied a segment out of its directory. A copy with a manifest is preferred.
+  for (const backup of [...permanentBackups.flat(), ...directories.flatMap((directory) => directory.backups)])
     if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
   return { backups, directories };
 }
 
 /**
- * Lists one directory of segments, from its floor on.
+ * Lists one directory of continuous-backup segments. The listing starts at the directory's floor, which is the lowest sequence number still in use.
  *
  * @throws {BlobStoreError}
  */
@@ -88,11 +87,11 @@ export async function listSegmentDirectory(
   openMarkers: readonly BlobInfo[] = [],
 ): Promise<ListedDirectory> {
   const prefix = `${cluster}/${segmentDirectoryPath(name)}`;
-  const floors: BlobInfo[] = [];
-  for await (const blob of store.list(`${prefix}${FLOOR_MARKER_PREFIX}`, () => undefined)) floors.push(blob);
-  const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR_MARKER_PREFIX.length)) || 0;
+  const floorMarkers: BlobInfo[] = [];
+  for await (const blob of store.list(`${prefix}${FLOOR_MARKER_PREFIX}`, () => undefined)) floorMarkers.push(blob);
+  const floor = Number(floorMarkers.at(-1)?.name.slice(prefix.length + FLOOR_MARKER_PREFIX.length)) || 0;
   const backups = await listBackups(store, prefix, `${prefix}${formatSequenceNumber(floor)}`);
-  return { name, markers: [...openMarkers, ...floors], floor, backups };
+  return { name, markers: [...openMarkers, ...floorMarkers], floor, backups };
 }
 
 /**
@@ -105,30 +104,30 @@ export async function listBackups(
   prefix: string,
   startAfter?: string,
 ): Promise<ListedBackup[]> {
-  const listed = new Map<string, ListedBackup>();
-  const backupOf = ({ id, path, number }: BackupName): ListedBackup =>
-    listed.getOrInsert(path, { id, path, number });
+  const backupsByPath = new Map<string, ListedBackup>();
+  const getOrCreateBackup = ({ id, path, number }: BackupName): ListedBackup =>
+    backupsByPath.getOrInsert(path, { id, path, number });
   const onUnreadable = (refusal: BlobUnreadableError): void => {
     const name = parseBackupName(refusal.blob);
-    if (name !== undefined) backupOf(name).listingError = refusal;
+    if (name !== undefined) getOrCreateBackup(name).listingError = refusal;
   };
   for await (const blob of store.list(prefix, onUnreadable, { startAfter })) {
     const name = parseBackupName(blob.name);
-    if (name?.part !== undefined) backupOf(name)[name.part] = blob;
+    if (name?.part !== undefined) getOrCreateBackup(name)[name.part] = blob;
   }
-  return [...listed.values()];
+  return [...backupsByPath.values()];
 }
 
-/** Whether all blobs of a backup are there with their sizes, and nothing suggests that one can't be read. */
-export function isComplete(sizes: PartSizes, listed: ListedBackup): boolean {
+/** Whether the listing shows all blobs of a backup with the expected sizes, and flags none of them as possibly unreadable. */
+export function isComplete(expectedSizes: PartSizes, listedBackup: ListedBackup): boolean {
   return BACKUP_PARTS.every(
-    (part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true,
+    (part) => listedBackup[part]?.bytes === expectedSizes[part] && listedBackup[part]?.mayBeUnreadable !== true,
   );
 }
 
-/** Changes whenever the listing shows any change of the backup's blobs. */
-export function listingFingerprint(listed: ListedBackup): string {
-  return BACKUP_PARTS.map((part) => listed[part])
+/** Returns a fingerprint of a backup's blobs. The fingerprint changes whenever the listing shows any change of these blobs. */
+export function listingFingerprint(listedBackup: ListedBackup): string {
+  return BACKUP_PARTS.map((part) => listedBackup[part])
     .map((blob) => blob && `${blob.bytes} ${blob.modifiedAt} ${blob.mayBeUnreadable === true}`)
     .join();
 }
@@ -137,7 +136,7 @@ export function listingFingerprint(listed: ListedBackup): string {
  * Returns the sorted names of the clusters that have backups in a store.
  *
  * @param onSkipped Called for each unreadable directory, which may belong to another cluster.
- * @throws {BlobStoreError} Also if the store has nothing but such directories.
+ * @throws {BlobStoreError} The listing failed, or the store has only unreadable directories.
  */
 export async function listClusterNames(
   store: BlobStore,
@@ -145,18 +144,18 @@ export async function listClusterNames(
 ): Promise<readonly string[]> {
   const clusters = new Set<string>();
   const unlistedDirectories = new Set<string>();
-  const unreadable: BlobUnreadableError[] = [];
+  const unreadableErrors: BlobUnreadableError[] = [];
   const onUnreadable = (error: BlobUnreadableError): void => {
     const { blob } = error;
     const cluster = parseBackupName(blob)?.cluster;
     if (cluster !== undefined) clusters.add(cluster);
-    else if (!blob.includes("/")) unreadable.push(error);
+    else if (!blob.includes("/")) unreadableErrors.push(error);
   };
   for await (const { name } of store.list("", onUnreadable, {
     onDirectory: (directory) => unlistedDirectories.add(directory),
   })) {
-    const parts = parseBackupName(name);
-    if (parts?.part === "manifest") clusters.add(parts.cluster);
+    const parsedName = parseBackupName(name);
+    if (parsedName?.part === "manifest") clusters.add(parsedName.cluster);
   }
   await inParallel(
     [...unlistedDirectories].filter((directory) => CLUSTER_NAME.test(directory)),
@@ -165,7 +164,7 @@ export async function listClusterNames(
       if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(directory);
     },
   );
-  if (clusters.size === 0 && unreadable.length > 0) throw unreadable[0]!;
-  for (const { message } of unreadable) onSkipped(message);
+  if (clusters.size === 0 && unreadableErrors.length > 0) throw unreadableErrors[0]!;
+  for (const { message } of unreadableErrors) onSkipped(message);
   return [...clusters].toSorted();
 }

@@ -8,35 +8,35 @@
  */
 import { isBackupId } from "./manifest";
 
-/** Only backups of format 2 have the part `lineage`. */
+/** The kinds of blobs that a backup consists of. Only backups of format 2 have a `lineage` blob. */
 export const BACKUP_PARTS = ["data", "lineage", "manifest"] as const;
 export type BackupPart = (typeof BACKUP_PARTS)[number];
 
-/** Ids begin with the year. So these prefixes find all backups outside of `pieces`, and nothing in it. */
+/** The possible first characters of a backup id, which begins with the year. Listing these prefixes finds all permanent backups, and skips the directory `pieces` with the continuous-backup segments. */
 export const ID_PREFIXES = ["1", "2"];
 export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
 export const FLOOR_MARKER_PREFIX = "floor-";
 
-const NUMBER_DIGITS = 4;
-const NAME =
+const SEQUENCE_NUMBER_DIGITS = 4;
+const BLOB_NAME_PATTERN =
   /^(?<cluster>[^/]+)\/(?<path>(?:pieces\/[^/]+\/(?<number>\d{4})-)?(?<id>[^/]+))(?:\/(?<last>[^/]+))?$/;
 
 export interface BackupName {
   readonly cluster: string;
   readonly id: string;
-  /** The backup's directory below that of the cluster. */
+  /** The path of the backup's directory, relative to the cluster's directory. */
   readonly path: string;
-  /** The backup's sequence number in a directory of segments. */
+  /** The backup's sequence number, if the backup is in a directory of continuous-backup segments. */
   readonly number: number | undefined;
   readonly part: BackupPart | undefined;
 }
 
 /** Splits the name of a backup's blob or directory; `undefined` for any other name. */
 export function parseBackupName(name: string): BackupName | undefined {
-  const { cluster = "", path = "", number, id = "", last } = NAME.exec(name)?.groups ?? {};
-  const part = BACKUP_PARTS.find((known) => known === last);
-  if (!isBackupId(id) || part !== last) return undefined;
+  const { cluster = "", path = "", number, id = "", last: lastComponent } = BLOB_NAME_PATTERN.exec(name)?.groups ?? {};
+  const part = BACKUP_PARTS.find((partName) => partName === lastComponent);
+  if (!isBackupId(id) || part !== lastComponent) return undefined;
   return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };
 }
 
@@ -47,5 +47,5 @@ export function segmentDirectoryPath(directory: string): string {
 
 /** Pads a sequence number with zeros, so that names sort in numeric order. */
 export function formatSequenceNumber(number: number): string {
-  return `${number}`.padStart(NUMBER_DIGITS, "0");
+  return `${number}`.padStart(SEQUENCE_NUMBER_DIGITS, "0");
 }

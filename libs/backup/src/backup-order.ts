@@ -2,15 +2,15 @@ import type { BackupRecord } from "./manifest";
 
 /** Two backups whose times contradict their order, because the clock of an agent jumped. */
 export interface ClockJump<B> {
-  /** Made earlier, but with a later time. */
+  /** The backup that was made first, but has the later timestamp. */
   readonly before: B;
   readonly after: B;
 }
 
 /** The clocks of two agents may differ by this many milliseconds. */
-const SKEW_MS = 60_000;
+const CLOCK_SKEW_MS_MAX = 60_000;
 
-/** Sorts the backups of one history, oldest first. The revision decides, because clocks can jump. */
+/** Compares two backups of the same cluster, to sort the oldest first. Revisions count before timestamps, because clocks can jump. */
 export function compareByAge(a: BackupRecord, b: BackupRecord): number {
   return (
     a.revision - b.revision ||
@@ -26,8 +26,8 @@ export function compareByAge(a: BackupRecord, b: BackupRecord): number {
  * @param backups The backups of one history, oldest first.
  */
 export function findClockJumps<B extends BackupRecord>(backups: readonly B[]): ClockJump<B>[] {
-  return backups.flatMap((after, index) => {
-    const before = backups[index - 1];
-    return before === undefined || before.createdAt - after.createdAt <= SKEW_MS ? [] : [{ before, after }];
+  return backups.flatMap((laterBackup, index) => {
+    const earlierBackup = backups[index - 1];
+    return earlierBackup === undefined || earlierBackup.createdAt - laterBackup.createdAt <= CLOCK_SKEW_MS_MAX ? [] : [{ before: earlierBackup, after: laterBackup }];
   });
 }

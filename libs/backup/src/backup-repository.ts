@@ -46,16 +46,13 @@ export interface BackupRepositoryOptions {
 /** The progress of a backup. */
 export interface RepositoryProgress {
   readonly phase: "write" | "verify";
-  /** Stored bytes. */
+  /** The number of stored bytes that this phase has processed so far. */
   readonly bytes: number;
-  /**
-   * The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total, so only a
-   * caller that knows the source sets it.
-   */
+  /** The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total size, so this field is set only by a caller that knows the size of the source. */
   readonly share?: number;
 }
 
-/** A backup of which a part can't be used. */
+/** Describes a backup whose manifest or data can't be used. */
 export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly id: string;
   readonly error: BackupCorruptError | BackupFormatError | BackupKeyError | BackupUnreadableError;
@@ -72,12 +69,9 @@ export interface RepositoryContents {
   /** All manifests that could be read, including those of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
-  /**
-   * The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost
-   * its manifest.
-   */
+  /** The ids of backups that have data but no manifest. Such a backup is being written or removed, has failed, or has lost its manifest. */
   readonly unfinished: readonly string[];
-  /** The directories that are marked as open for segments, but show no trace of any segment. */
+  /** The directories for continuous-backup segments that have an "open" marker blob, but show no sign of ever having held a segment. */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
@@ -88,7 +82,7 @@ export interface StorageOptions {
    * Implies `awaitsMerge`.
    */
   readonly isUrgent?: boolean;
-  /** The backup will soon be merged and removed, so it goes into a directory of segments. */
+  /** The backup will soon be merged and removed, so it goes into a directory for continuous-backup segments. */
   readonly awaitsMerge?: boolean;
   /** Selects the encryption key. The default is the first key of the key file. */
   readonly encryption?: Manifest["encryption"];
@@ -97,31 +91,25 @@ export interface StorageOptions {
 /** The fields that are needed to find a backup's blobs. */
 type BackupRef = Pick<Manifest, "id" | "path">;
 
-/** The result of loading one backup. Both fields are unset if it was removed meanwhile. */
+/** The result of loading one backup. Both fields are unset if the backup was removed since the listing. */
 interface LoadResult {
   readonly manifest?: Manifest;
   readonly problem?: RepositoryProblem | undefined;
 }
 
-/** An urgent backup that is larger than this is still read back, because it is late anyway. */
+/** Urgent backups normally skip verification by reading back. An urgent backup above this size is verified all the same, because it is late anyway. */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
-/** Progress is reported after every this many bytes of rows. */
+/** Progress is reported each time this many bytes of rows have been processed. */
 const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
-/** Unfinished data is deleted after this many milliseconds. */
-const ORPHAN_MS = 24 * 60 * 60 * 1000;
+/** The age at which the data of an unfinished backup is deleted. */
+const ORPHAN_DATA_AGE_MS = 24 * 60 * 60 * 1000;
 
-/**
- * The backups of one cluster in one store. Each has a blob with its data and one with its manifest, which is
- * written last. So a backup is complete or doesn't exist.
- */
+/** Reads and writes the backups of one cluster in one blob store. Each backup has a data blob and a manifest blob. The manifest is written last, so a backup is either complete or doesn't exist. */
 export class BackupRepository {
-  /** May be replaced while no call is running. */
+  /** The encryption key. The key may be replaced while no method of the repository is running. */
   key: BackupKey | undefined;
   readonly #segmentDirectories: SegmentDirectories;
-  /**
-   * The last backup whose write into a directory of segments failed. It is kept because the caller doesn't
-   * know the path that `remove` needs.
-   */
+  /** The last continuous-backup segment whose write failed. The repository remembers the segment's path, because `remove` needs the path and the caller doesn't know it. */
   #lastFailedWrite: BackupRef | undefined;
 
   constructor(
@@ -141,22 +129,22 @@ export class BackupRepository {
    * Makes a backup. It exists only after its data was stored, read back and checked.
    *
    * @param chunks Encoded rows. They are stored unchanged.
-   * @param end Called after the last chunk.
-   * @throws The errors of `chunks`, `end` and the store.
+   * @param getFinalFields Called after the last chunk. Returns the manifest fields that are known only then.
+   * @throws The errors of `chunks`, `getFinalFields` and the store.
    * @throws {BackupCorruptError} The data that was read back differs.
    */
   async write(
     { awaitsMerge, ...head }: BackupHead & StorageOptions,
     chunks: AsyncIterable<Uint8Array>,
-    end: () => Promise<BackupEnd> | BackupEnd,
-    progress: (progress: RepositoryProgress) => void = () => undefined,
+    getFinalFields: () => Promise<BackupEnd> | BackupEnd,
+    onProgress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
     const { id } = head;
     if (!ID_PREFIXES.includes(id[0]!)) throw new BackupCorruptError(id, "the clock is past the year 2999");
     if (!(awaitsMerge ?? head.isUrgent))
-      return await this.#write({ ...head, path: undefined }, chunks, end, progress);
+      return await this.#write({ ...head, path: undefined }, chunks, getFinalFields, onProgress);
     return await this.#segmentDirectories.add(head, (path) =>
-      this.#write({ ...head, path }, chunks, end, progress).catch((error: unknown) => {
+      this.#write({ ...head, path }, chunks, getFinalFields, onProgress).catch((error: unknown) => {
         this.#lastFailedWrite = { id, path };
         throw error;
       }),
@@ -166,35 +154,34 @@ export class BackupRepository {
   async #write(
     { isUrgent = false, encryption, ...head }: BackupHead & StorageOptions & BackupRef,
     chunks: AsyncIterable<Uint8Array>,
-    end: () => Promise<BackupEnd> | BackupEnd,
-    progress: (progress: RepositoryProgress) => void,
+    getFinalFields: () => Promise<BackupEnd> | BackupEnd,
+    onProgress: (progress: RepositoryProgress) => void,
   ): Promise<Manifest> {
     const { store } = this.dependencies;
     const { id, path } = head;
     const key = keyOfBackup({ id, encryption }, this.key);
-    const reportWritten = (): void => progress({ phase: "write", bytes: counted.bytes });
-    // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a
-    // standstill.
-    const counted: HashingStream = new HashingStream(
+    const reportWritten = (): void => onProgress({ phase: "write", bytes: hashingStream.bytes });
+    // With a low rate limit, minutes can pass until the first frames are stored. Progress is therefore also reported as rows are consumed, so that watchdogs don't see a stall.
+    const hashingStream: HashingStream = new HashingStream(
       encodeData({ id, key }, withProgress(chunks, reportWritten)),
       reportWritten,
     );
-    await store.write(this.#blobName(head, "data"), counted, { isUrgent });
+    await store.write(this.#blobName(head, "data"), hashingStream, { isUrgent });
     const manifest: Manifest = {
       ...head,
-      ...(await end()),
+      ...(await getFinalFields()),
       formatVersion: BACKUP_FORMAT,
       path,
-      data: { bytes: counted.bytes, sha256: counted.sha256 },
+      data: { bytes: hashingStream.bytes, sha256: hashingStream.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
     };
-    // Decodes the manifest like `list`, so that an invalid one is never written.
-    const encoded = encodeManifest(manifest, key);
-    if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupCorruptError(id, "its manifest is too large");
-    decodeManifest(id, encoded, key);
-    if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
-      await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    await store.write(this.#blobName(head, "manifest"), toAsyncIterable([encoded]), { isUrgent });
+    // The manifest is decoded once as a check, as `list` would decode it, so that an invalid manifest is never written.
+    const encodedManifest = encodeManifest(manifest, key);
+    if (encodedManifest.length > MANIFEST_BYTES_MAX) throw new BackupCorruptError(id, "its manifest is too large");
+    decodeManifest(id, encodedManifest, key);
+    if (!isUrgent || hashingStream.bytes > URGENT_BYTES_MAX)
+      await this.verify(manifest, (bytes) => onProgress({ phase: "verify", bytes }));
+    await store.write(this.#blobName(head, "manifest"), toAsyncIterable([encodedManifest]), { isUrgent });
     return manifest;
   }
 
@@ -207,11 +194,9 @@ export class BackupRepository {
   }
 
   /**
-   * Lists all backups, ordered by history. `covered` has the segments that were merged and wait for removal.
-   * The other fields leave those out.
+   * Lists all backups, grouped by the cluster history that they belong to. The result's field `covered` has the continuous-backup segments that were merged and wait for removal. The other fields leave these segments out.
    *
-   * @param wantsTimestamps Chooses the manifests that keep all their timestamps. Those of a month of
-   *   continuous backup take hundreds of MiB. By default all are kept.
+   * @param wantsTimestamps Chooses the manifests that keep all their timestamps in memory. The timestamps of a month of continuous backup take hundreds of MiB. By default all are kept.
    * @throws {BlobStoreError}
    */
   async list(wantsTimestamps: WantsTimestamps = () => true): Promise<
@@ -221,59 +206,57 @@ export class BackupRepository {
     }
   > {
     const contents = await this.loadAll(wantsTimestamps);
-    const covered = findCoveredBackups(contents.manifests, unusableBackupIds(contents));
-    const histories = groupIntoHistories(contents.manifests.filter((manifest) => !covered.has(manifest)));
+    const mergedSegments = findCoveredBackups(contents.manifests, unusableBackupIds(contents));
+    const histories = groupIntoHistories(contents.manifests.filter((manifest) => !mergedSegments.has(manifest)));
     const problems = contents.problems.filter(
-      ({ manifest }) => manifest === undefined || !covered.has(manifest),
+      ({ manifest }) => manifest === undefined || !mergedSegments.has(manifest),
     );
     return {
-      manifests: histories.flatMap(({ ownBackups: made }) => made),
+      manifests: histories.flatMap(({ ownBackups }) => ownBackups),
       problems,
       histories,
-      covered: [...covered],
+      covered: [...mergedSegments],
       unfinished: contents.unfinished,
       emptyDirectories: contents.emptyDirectories,
     };
   }
 
   /**
-   * Lists the store, and reads the backups that the caller doesn't know. If one has vanished meanwhile, a
-   * backup that the listing lacks may have replaced it. So the store is then listed again. Otherwise a chain
-   * would seem to end there.
+   * Lists the store, and reads the manifests of the backups that the caller doesn't know yet. If a backup vanishes after the listing, a merged backup that the listing lacks may have replaced it. The store is then listed again, because otherwise the chain of incremental backups would seem to have a gap.
    *
-   * @returns `listing` has all backups, the known ones too.
+   * @returns The loaded contents. Their field `listing` has all backups, including the known backups.
    * @throws {BlobStoreError}
    */
   async loadAll(
     wantsTimestamps: WantsTimestamps,
     isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
-    const loaded = new Array<LoadResult>();
-    const tried = new Set<string>();
+    const loadResults = new Array<LoadResult>();
+    const attemptedIds = new Set<string>();
     for (;;) {
       const { backups: listing, directories } = await this.#segmentDirectories.list();
       const emptyDirectories = directories.flatMap(({ name, floor, backups }) =>
         floor + backups.length === 0 ? name : [],
       );
-      const unfinished = [...listing].flatMap(([id, { manifest, listingError: refusal }]) =>
-        manifest || refusal ? [] : id,
+      const unfinishedIds = [...listing].flatMap(([id, { manifest, listingError }]) =>
+        manifest || listingError ? [] : id,
       );
-      for (const id of unfinished) listing.delete(id);
-      const toLoad = [...listing].filter(([id, listed]) => !tried.has(id) && !isKnown(id, listed));
-      for (const [id] of toLoad) tried.add(id);
-      let failures = 0;
-      const results = await inParallel(toLoad, ([id, listed]) =>
+      for (const id of unfinishedIds) listing.delete(id);
+      const backupsToLoad = [...listing].filter(([id, listed]) => !attemptedIds.has(id) && !isKnown(id, listed));
+      for (const [id] of backupsToLoad) attemptedIds.add(id);
+      let failureCount = 0;
+      const results = await inParallel(backupsToLoad, ([id, listed]) =>
         this.#load(listed, wantsTimestamps).catch((error: unknown): LoadResult => {
-          // A server may fail for a single object. The next listing shows whether it works otherwise.
-          if (!(error instanceof BlobStoreError) || (failures += 1) >= CONCURRENT_REQUESTS_MAX) throw error;
+          // A server may fail for only one object. The next listing shows whether the rest of the store works.
+          if (!(error instanceof BlobStoreError) || (failureCount += 1) >= CONCURRENT_REQUESTS_MAX) throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
         }),
       );
-      pushAll(loaded, results);
-      if (failures > 0 || results.some(({ manifest, problem }) => !manifest && !problem)) continue;
-      const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
-      const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
-      return { listing, manifests, problems, unfinished, emptyDirectories };
+      pushAll(loadResults, results);
+      if (failureCount > 0 || results.some(({ manifest, problem }) => !manifest && !problem)) continue;
+      const manifests = loadResults.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
+      const problems = loadResults.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
+      return { listing, manifests, problems, unfinished: unfinishedIds, emptyDirectories };
     }
   }
 
@@ -295,16 +278,16 @@ export class BackupRepository {
   /**
    * Reads a manifest with all its timestamps.
    *
-   * @param backup A bare id costs an extra listing.
+   * @param backup The backup's id and path, or only its id. With only the id, the store must be listed first.
    * @throws {NoSuchBackupError} Also throws the errors of a corrupt or unreadable manifest.
    */
   async find(backup: BackupRef | string): Promise<Manifest> {
     const id = typeof backup === "string" ? backup : backup.id;
     if (!isBackupId(id)) throw new NoSuchBackupError(`"${id}" is not the name of a backup`);
     try {
-      const located =
+      const backupLocation =
         typeof backup === "string" ? (await this.#segmentDirectories.list()).backups.get(id) : backup;
-      return await this.#readManifest(located ?? { id });
+      return await this.#readManifest(backupLocation ?? { id });
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
       const { cluster } = this.options;
@@ -315,10 +298,9 @@ export class BackupRepository {
   }
 
   /**
-   * The chunks of a backup, in order. Each was checked, but the backup is complete only if this ends without
-   * an error. Don't use the data before.
+   * Yields the data chunks of a backup, in order. Each chunk is checked, but the backup is known to be complete only when the iteration ends without an error. Don't use the data before that.
    *
-   * @param fetched From {@link fetch}. Default: the data are fetched while they are read.
+   * @param prefetchedData The result of {@link fetch}. By default the data are downloaded while they are read.
    * @throws {BackupCorruptError}
    * @throws {BackupKeyError}
    * @throws {BackupRemovedError}
@@ -326,22 +308,22 @@ export class BackupRepository {
    */
   async *read(
     manifest: BackupRecord,
-    progress: (bytes: number) => void = () => undefined,
-    fetched?: Promise<readonly Uint8Array[]>,
+    onProgress: (bytes: number) => void = () => undefined,
+    prefetchedData?: Promise<readonly Uint8Array[]>,
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
     const key = keyOfBackup(manifest, this.key);
     if (encryption === undefined && key !== undefined) throw notEncryptedError(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
-    const counted = new HashingStream(
-      fetched ? toAsyncIterable(await fetched) : this.#readData(manifest),
-      progress,
+    const hashingStream = new HashingStream(
+      prefetchedData ? toAsyncIterable(await prefetchedData) : this.#readData(manifest),
+      onProgress,
       data.bytes,
       id,
     );
-    yield* decodeData({ id, key }, counted);
-    if (counted.bytes !== data.bytes || counted.sha256 !== data.sha256)
+    yield* decodeData({ id, key }, hashingStream);
+    if (hashingStream.bytes !== data.bytes || hashingStream.sha256 !== data.sha256)
       throw new BackupCorruptError(id, "its data doesn't match its manifest");
   }
 
@@ -370,18 +352,18 @@ export class BackupRepository {
     for await (const _chunk of this.read(manifest, progress));
   }
 
-  /** Deletes the manifest first, so the backup stops existing at once. */
+  /** Removes a backup. The manifest is deleted first, so that the backup stops existing at once. */
   async remove(backup: BackupRef & Partial<Pick<Manifest, "formatVersion">>): Promise<void> {
     const { store } = this.dependencies;
-    const located = backup.id === this.#lastFailedWrite?.id ? this.#lastFailedWrite : backup;
-    await store.delete(this.#blobName(located, "manifest"));
-    await store.delete(this.#blobName(located, "data"));
-    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#blobName(located, "lineage"));
-    if (located.path !== undefined) this.#segmentDirectories.recordRemoval(located.path);
+    const backupLocation = backup.id === this.#lastFailedWrite?.id ? this.#lastFailedWrite : backup;
+    await store.delete(this.#blobName(backupLocation, "manifest"));
+    await store.delete(this.#blobName(backupLocation, "data"));
+    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#blobName(backupLocation, "lineage"));
+    if (backupLocation.path !== undefined) this.#segmentDirectories.recordRemoval(backupLocation.path);
   }
 
   /**
-   * Updates the floor markers, so that listings skip the backups that were removed since the last listing.
+   * Updates the floor markers, which record the lowest sequence number in use in each segment directory. Later listings then skip the range of the removed backups.
    *
    * @throws {BlobStoreError}
    */
@@ -399,38 +381,38 @@ export class BackupRepository {
     const { store } = this.dependencies;
     const { cluster } = this.options;
     const listing = [...(await this.#segmentDirectories.list()).backups.values()];
-    const blobsOf = ({ data, lineage, manifest }: ListedBackup) =>
+    const existingBlobs = ({ data, lineage, manifest }: ListedBackup) =>
       [data ?? [], lineage ?? [], manifest ?? []].flat();
-    // The clocks of the store and this process may differ. Data is old only if both say so.
-    const safeNow = Math.min(
+    // The store's clock and this process's clock may differ. Data counts as old only if it is old by both clocks.
+    const earlierOfBothClocks = Math.min(
       now,
-      maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]),
+      maxOf([0, ...listing.flatMap(existingBlobs).map(({ modifiedAt }) => modifiedAt)]),
     );
-    let swept = await store.sweep(ORPHAN_MS, cluster, (name) => parseBackupName(name)?.cluster === cluster);
-    for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(blobsOf)) {
-      if (safeNow - modifiedAt < ORPHAN_MS) continue;
+    let deletedCount = await store.sweep(ORPHAN_DATA_AGE_MS, cluster, (name) => parseBackupName(name)?.cluster === cluster);
+    for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(existingBlobs)) {
+      if (earlierOfBothClocks - modifiedAt < ORPHAN_DATA_AGE_MS) continue;
       await store.delete(name);
-      swept += 1;
+      deletedCount += 1;
     }
-    await this.#segmentDirectories.updateMarkers(safeNow);
-    return swept;
+    await this.#segmentDirectories.updateMarkers(earlierOfBothClocks);
+    return deletedCount;
   }
 
   async #load(listed: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
-    const { id, path, listingError: refusal } = listed;
-    if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
+    const { id, path, listingError } = listed;
+    if (listingError) return { problem: { id, error: new BackupUnreadableError(id, listingError.why, listingError) } };
     let manifest: Manifest | undefined;
     try {
       manifest = await this.#readManifest(listed, wantsTimestamps);
-      // A listing is no snapshot, so it may have missed the blobs that were written just before the manifest.
-      const [confirmed] =
+      // A listing is not atomic, so it may have missed the blobs that were written just before the manifest. In that case the backup is listed again.
+      const [confirmedListing] =
         listed.data?.bytes === manifest.data.bytes
           ? [listed]
           : await listBackups(this.dependencies.store, `${this.options.cluster}/${path}`);
-      if (confirmed?.manifest === undefined) return {};
-      const lineage = await this.#readLineageBlob(manifest, confirmed);
+      if (confirmedListing?.manifest === undefined) return {};
+      const lineage = await this.#readLineageBlob(manifest, confirmedListing);
       manifest = { ...manifest, ...lineage.found };
-      await this.#checkData(manifest, confirmed);
+      await this.#checkData(manifest, confirmedListing);
       return { manifest, problem: lineage.problem };
     } catch (error) {
       if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
@@ -443,7 +425,7 @@ export class BackupRepository {
     }
   }
 
-  /** Reads the `lineage` blob. Only format 2 has it, and a backup can be restored without it. */
+  /** Reads the `lineage` blob, which has the identities of the cluster and of the clusters that it replaced. Only backups of format 2 have this blob, and they can be restored without it. */
   async #readLineageBlob(
     manifest: Manifest,
     listed: ListedBackup,
@@ -467,15 +449,15 @@ export class BackupRepository {
   }
 
   /**
-   * Checks that the listing shows the data blob with the right size, and that a doubtful one can be opened.
+   * Checks that the listing shows the data blob with the right size. If the listing flags the blob as possibly unreadable, also checks that it can be opened.
    *
    * @throws The same errors as {@link read}.
    */
   async #checkData(manifest: Manifest, { data }: ListedBackup): Promise<void> {
-    const { id, data: written } = manifest;
+    const { id, data: expectedData } = manifest;
     if (data === undefined) throw new BackupCorruptError(id, "its data are missing");
-    if (data.bytes !== written.bytes)
-      throw new BackupCorruptError(id, `its data have ${data.bytes} bytes instead of ${written.bytes}`);
+    if (data.bytes !== expectedData.bytes)
+      throw new BackupCorruptError(id, `its data have ${data.bytes} bytes instead of ${expectedData.bytes}`);
     if (data.mayBeUnreadable === true) for await (const _bytes of this.#readData(manifest)) return;
   }
 

@@ -25,30 +25,21 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /**
-   * The last log index of the backup with which the restore ends, or of the segment if that backup is a
-   * merged one.
-   */
+  /** The log index at which the restore ends. It is the last index of the final backup. If that backup was merged from continuous-backup segments, it is the last index of the chosen segment. */
   readonly index: number;
-  /** An id that selects this backup or segment again, even after a merge. */
+  /** An id that selects the same final backup or continuous-backup segment again, even after the segment has been merged. */
   readonly id: string;
-  /** When it was made, in milliseconds since 1970. */
+  /** When the final backup or segment was made, in milliseconds since 1970. */
   readonly createdAt: number;
 }
 
-/** A chain with the time of its revision. */
+/** A chain of backups to restore, together with the time of the revision at which the restore stops. */
 export interface RestorePoint extends BackupChain {
   /** The revision was written at this time or before, in milliseconds since 1970. */
   readonly time: number;
-  /**
-   * For a target time: the next known revision after it. The revisions between the two may have been written
-   * before or after that time. `undefined`: no backup covers the time.
-   */
+  /** For a restore to a time: the first revision that is known to be later than that time. The revisions between `revision` and this revision may have been written before or after that time. `undefined` if no backup covers the time. */
   readonly next: RevisionTimestamp | undefined;
-  /**
-   * For a target time: `revision` was read from a member without a leader, so the cluster may have had a
-   * later one at `time`.
-   */
+  /** For a restore to a time: true if `revision` was read from a member that had no leader. The cluster may then have had a later revision at `time`. */
   readonly isLeaderless?: boolean | undefined;
 }
 
@@ -57,32 +48,28 @@ export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
   readonly link: BackupLink<B>;
 }
 
-/**
- * How far a segment's time may be from the time in the id that selects it. The agent's next segment may cover
- * a manual backup, whose id must then still select a segment.
- */
+/** The tolerance when a backup id is matched to a merged segment of a continuous backup by its time. A tolerance is needed because the agent's next segment may replace a manual backup, whose id must still select a segment. */
 export const SEGMENT_MATCH_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
-const SPANS_SHOWN_MAX = 8;
+const REVISION_RANGES_SHOWN_MAX = 8;
 
 /**
- * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup
- * that is nearest to the target.
+ * Finds the chain of backups that restores a target revision or time. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the target.
  *
- * @param manifests Of one history, oldest first. `planRestore` chooses it.
- * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
+ * @param manifests The manifests of one cluster history, oldest first. `planRestore` chooses the history.
+ * @throws {NoSuchBackupError} There is no such chain. The message lists the available revisions.
  */
 export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
   const links = [...chainLinksById(manifests).values()];
-  const newest = links.at(-1)?.backup;
-  if (newest === undefined) throw new NoSuchBackupError(noBackupsMessage(manifests));
+  const newestBackup = links.at(-1)?.backup;
+  if (newestBackup === undefined) throw new NoSuchBackupError(noBackupsMessage(manifests));
   if (target !== "newest" && "time" in target) {
-    const moment = timelineOfLinks(links).at(target.time);
-    if (moment === undefined) throw new NoSuchBackupError(noBackupBeforeMessage(links, target.time));
-    return { ...nearestChain(links, moment.revision, target.time), ...moment };
+    const revisionAtTime = timelineOfLinks(links).at(target.time);
+    if (revisionAtTime === undefined) throw new NoSuchBackupError(noBackupBeforeMessage(links, target.time));
+    return { ...nearestChain(links, revisionAtTime.revision, target.time), ...revisionAtTime };
   }
-  const chain = nearestChain(links, target === "newest" ? newest.revision : target.revision);
+  const chain = nearestChain(links, target === "newest" ? newestBackup.revision : target.revision);
   return {
     ...chain,
     time: timelineOfLinks(links).writtenBy(chain.revision) ?? chain.createdAt,
@@ -102,8 +89,7 @@ export function requireChain<B extends BackupRecord>(backups: readonly B[], id: 
 }
 
 /**
- * Returns the chain that ends with this backup, or `undefined` if there is no such backup. A segment's id
- * stays valid after a merge, if `backups` include their timestamps.
+ * Returns the chain of backups that ends with this backup id, or `undefined` if there is no such backup. The id of a continuous-backup segment stays valid after the segment is merged, provided that `backups` include their timestamps.
  *
  * @throws {NoSuchBackupError} A part of the chain is missing.
  */
@@ -111,18 +97,18 @@ export function findChain<B extends BackupRecord>(
   backups: readonly B[],
   id: string,
 ): BackupChain<B> | undefined {
-  const last = backups.find((backup) => backup.id === id);
+  const finalBackup = backups.find((backup) => backup.id === id);
   const links = chainLinksById(backups);
-  if (last === undefined) return chainToMergedSegment(backups, [...links.values()], id);
+  if (finalBackup === undefined) return chainToMergedSegment(backups, [...links.values()], id);
   const link = links.get(id);
-  if (link !== undefined) return chainToEnd(backups, { ...endOf(last), link }, last.revision);
-  const why = last.parent
-    ? `its parent ${last.parent.id} is missing, or its chain is incomplete`
+  if (link !== undefined) return chainToEnd(backups, { ...endOf(finalBackup), link }, finalBackup.revision);
+  const reason = finalBackup.parent
+    ? `its parent ${finalBackup.parent.id} is missing, or its chain is incomplete`
     : "a backup before it is missing, or its full backup is not complete yet";
-  throw new NoSuchBackupError(`Backup ${id} can't be restored: ${why}`);
+  throw new NoSuchBackupError(`Backup ${id} can't be restored: ${reason}`);
 }
 
-/** Finds the chain to a segment that was merged, by the time and the revision in its id. */
+/** Finds the chain to a continuous-backup segment that has since been merged into a larger backup. The segment is identified by the time and the revision in its id. */
 function chainToMergedSegment<B extends BackupRecord>(
   backups: readonly B[],
   links: readonly BackupLink<B>[],
@@ -130,22 +116,22 @@ function chainToMergedSegment<B extends BackupRecord>(
 ): BackupChain<B> | undefined {
   const { time, revision } = parseBackupId(id) ?? {};
   if (time === undefined || revision === undefined || id.includes("-full-")) return undefined;
-  const distance = (end: SegmentEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
-  const candidates = endsReaching(
+  const timeDistanceMs = (end: SegmentEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
+  const candidates = findEndsContainingRevision(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
     revision,
   )
-    .filter((end) => distance(end) <= SEGMENT_MATCH_MS)
+    .filter((end) => timeDistanceMs(end) <= SEGMENT_MATCH_MS)
     .reverse()
-    .sort((a, b) => distance(a) - distance(b));
-  const end = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
-  return end && chainToEnd(backups, end, revision);
+    .sort((a, b) => timeDistanceMs(a) - timeDistanceMs(b));
+  const segmentEnd = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
+  return segmentEnd && chainToEnd(backups, segmentEnd, revision);
 }
 
 /**
- * All states with which a restore can end, oldest first.
+ * Returns all states at which a restore can end, oldest first.
  *
- * @param backups Of one history.
+ * @param backups The backups of one cluster history.
  */
 export function restorableEnds<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
   return [...chainLinksById(backups).values()]
@@ -159,8 +145,8 @@ function restorableEndsOfLink<B extends BackupRecord>(link: BackupLink<B>): Rest
     .map((end) => ({ ...end, link }));
 }
 
-/** The ends from which a restore can reach this revision, in the order of `links`. */
-function endsReaching<B extends BackupRecord>(
+/** Returns the restore points (ends of backups or of their segments) that contain this revision, in the order of `links`. */
+function findEndsContainingRevision<B extends BackupRecord>(
   links: readonly BackupLink<B>[],
   revision: number,
 ): RestorableEnd<B>[] {
@@ -168,8 +154,7 @@ function endsReaching<B extends BackupRecord>(
     const { backup } = link;
     if (revision > backup.revision || revision < Math.min(baseRevisionOf(link), backup.revision)) return [];
     const ends = restorableEndsOfLink(link);
-    // The last revision of a backup is always available. A full backup also has the earlier ones that aren't
-    // compacted.
+    // The last revision of a backup can always be restored. A full backup also has all earlier revisions that weren't compacted.
     return ends.filter(
       (end, position) =>
         end.revision === revision ||
@@ -178,7 +163,7 @@ function endsReaching<B extends BackupRecord>(
   });
 }
 
-/** Returns the chain that restores `revision` from this end, which must contain that revision. */
+/** Returns the chain of backups that restores `revision`. `end` is the end of the backup or segment that contains the revision. */
 export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
   end: RestorableEnd<B>,
@@ -197,97 +182,88 @@ export function chainToEnd<B extends BackupRecord>(
   };
 }
 
-/**
- * Returns the id under which a list shows the end of this chain. A point inside a backup is in no list, and
- * keeps its own id.
- */
+/** Returns the id under which the backup list shows the end of this chain. A restore point in the middle of a backup doesn't appear in the list, so its own id is returned. */
 export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
-  const last = chain.at(-1)!;
-  return id === idOfEnd(endOf(last)) ? last.id : id;
+  const finalBackup = chain.at(-1)!;
+  return id === idOfEnd(endOf(finalBackup)) ? finalBackup.id : id;
 }
 
-/** The backups that have a complete chain, by id. The map has the order of `backups`. */
+/** Returns a chain link for each backup that has a complete chain back to a full backup. The map is keyed by backup id, and has the order of `backups`. */
 export function chainLinksById<B extends BackupRecord>(
   backups: readonly B[],
 ): ReadonlyMap<string, BackupLink<B>> {
-  const byId = new Map(backups.map((backup) => [backup.id, backup]));
+  const backupsById = new Map(backups.map((backup) => [backup.id, backup]));
   const links = new Map<string, BackupLink<B> | undefined>();
   for (const link of groupByStream(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
   for (const backup of backups.filter((candidate) => !isInStream(candidate))) {
-    const path: B[] = [];
+    const unlinkedAncestry: B[] = [];
     for (
       let current: B | undefined = backup;
       current !== undefined && !links.has(current.id);
-      current = findParent(byId, current)
+      current = findParent(backupsById, current)
     ) {
       links.set(current.id, undefined); // stops at a cycle, which never leads to a full backup
-      path.push(current);
+      unlinkedAncestry.push(current);
     }
-    for (const step of path.toReversed()) {
-      const before = links.get(findParent(byId, step)?.id ?? "");
-      if (step.parent === undefined || before !== undefined)
-        links.set(step.id, { backup: step, previous: before, length: (before?.length ?? 0) + 1 });
+    for (const chainBackup of unlinkedAncestry.toReversed()) {
+      const parentLink = links.get(findParent(backupsById, chainBackup)?.id ?? "");
+      if (chainBackup.parent === undefined || parentLink !== undefined)
+        links.set(chainBackup.id, { backup: chainBackup, previous: parentLink, length: (parentLink?.length ?? 0) + 1 });
     }
   }
   const completeLinks = backups.flatMap(({ id }) => links.get(id) ?? []);
   return new Map(completeLinks.map((link) => [link.backup.id, link]));
 }
 
-/**
- * @returns `undefined` if the parent is missing, or if its hash, revision or cluster isn't the expected one.
- */
-function findParent<B extends BackupRecord>(byId: ReadonlyMap<string, B>, backup: B): B | undefined {
+/** Returns the parent of an incremental backup. The result is `undefined` if the parent is missing, or has an unexpected hash, revision or cluster id. */
+function findParent<B extends BackupRecord>(backupsById: ReadonlyMap<string, B>, backup: B): B | undefined {
   const { parent, sinceRevision, clusterId } = backup;
-  const before = parent && byId.get(parent.id);
-  if (before === undefined || before.data.sha256 !== parent?.sha256) return undefined;
-  return before.revision === sinceRevision && before.clusterId === clusterId ? before : undefined;
+  const parentBackup = parent && backupsById.get(parent.id);
+  if (parentBackup === undefined || parentBackup.data.sha256 !== parent?.sha256) return undefined;
+  return parentBackup.revision === sinceRevision && parentBackup.clusterId === clusterId ? parentBackup : undefined;
 }
 
-function linkToChain<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
+function linkToChain<B extends BackupRecord>(finalLink: BackupLink<B>): readonly B[] {
   const chain: B[] = [];
-  for (let link: BackupLink<B> | undefined = last; link !== undefined; link = link.previous)
+  for (let link: BackupLink<B> | undefined = finalLink; link !== undefined; link = link.previous)
     chain.push(link.backup);
   return chain.reverse();
 }
 
-/**
- * Chooses the chain for a revision. Among the backups that end at the revision, it takes the last one made by
- * `time`. If there is none, it takes the first that contains the revision. Among backups of the same state,
- * the shortest chain wins.
- */
+/** Chooses the chain of backups for a revision. The first choice is the last backup that ends exactly at the revision and was made by `time`. The second choice is the first backup that contains the revision. Among backups of the same state, the shortest chain wins. */
 function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
   time = Infinity,
 ): BackupChain {
-  const ends = endsReaching(links, revision);
-  // A restored or recovered cluster shares revisions with its source, but has other users and leases.
-  const cluster = ends.at(-1)?.link.backup.clusterId;
+  const ends = findEndsContainingRevision(links, revision);
+  // Use the backups of only one cluster. A restored or recovered cluster shares revisions with the cluster that it came from, but has other users and leases.
+  const newestClusterId = ends.at(-1)?.link.backup.clusterId;
   const clusterEnds = ends
-    .filter(({ link }) => link.backup.clusterId === cluster)
+    .filter(({ link }) => link.backup.clusterId === newestClusterId)
     .sort((a, b) => a.revision - b.revision || a.index - b.index);
-  const nearest =
+  const nearestEnd =
     clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
-  const [best] = clusterEnds
-    .filter((end) => end.revision === nearest?.revision && end.index === nearest.index)
+  const [endWithShortestChain] = clusterEnds
+    .filter((end) => end.revision === nearestEnd?.revision && end.index === nearestEnd.index)
     .toReversed()
     .toSorted((a, b) => a.link.length - b.link.length);
-  if (best === undefined)
+  if (endWithShortestChain === undefined)
     throw new NoSuchBackupError(`No backup has revision ${revision}. ${describeAvailableRevisions(links)}`);
   return chainToEnd(
     links.map(({ backup }) => backup),
-    best,
+    endWithShortestChain,
     revision,
   );
 }
 
-/** The times of the revisions that these backups of one history can restore. */
+/** Returns a timeline that maps between times and the restorable revisions, for the backups of one cluster history. */
 export function timelineOf(manifests: readonly Manifest[]): Timeline {
   return timelineOfLinks([...chainLinksById(manifests).values()]);
 }
 
 function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
-  // The first segments of a merged backup may have lost their full backup.
+  // Drop the timestamps from before the oldest full backup. The first segments of a merged backup can't be restored if the full backup that they were based on is gone.
   return new Timeline(
     links.map(({ backup, oldestBase }) =>
       oldestBase
@@ -297,41 +273,35 @@ function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
   );
 }
 
-/**
- * The revision after which a backup has changes that can be restored. A full backup has them since its
- * compact revision.
- */
+/** Returns the revision after which a backup's changes can be restored. For a full backup, that is its compact revision. */
 function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
   const { kind, compactRevision, sinceRevision } = backup;
   if (oldestBase !== undefined) return Math.max(sinceRevision, oldestBase.revision);
   return kind === "full" ? compactRevision : Math.max(sinceRevision, compactRevision);
 }
 
-/**
- * Describes the revisions that can be restored. Adjacent ranges are joined, because the backups of a year
- * have tens of thousands.
- */
+/** Describes the revisions that can be restored. Adjacent ranges are joined, because a year of backups has tens of thousands of ranges. */
 function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
-  const spans: { from: number; to: number }[] = [];
+  const revisionRanges: { from: number; to: number }[] = [];
   for (const span of links
     .map((link) => ({
       from: Math.min(baseRevisionOf(link) + 1, link.backup.revision),
       to: link.backup.revision,
     }))
     .toSorted((a, b) => a.from - b.from)) {
-    const last = spans.at(-1);
-    if (last === undefined || span.from > last.to + 1) spans.push(span);
-    else last.to = Math.max(last.to, span.to);
+    const lastRange = revisionRanges.at(-1);
+    if (lastRange === undefined || span.from > lastRange.to + 1) revisionRanges.push(span);
+    else lastRange.to = Math.max(lastRange.to, span.to);
   }
-  const texts = spans
-    .slice(-SPANS_SHOWN_MAX)
+  const rangeTexts = revisionRanges
+    .slice(-REVISION_RANGES_SHOWN_MAX)
     .map(({ from, to }) => (from === to ? `${to}` : `${from} to ${to}`));
-  return `Available: ${spans.length > SPANS_SHOWN_MAX ? "…, " : ""}${texts.join(", ")}`;
+  return `Available: ${revisionRanges.length > REVISION_RANGES_SHOWN_MAX ? "…, " : ""}${rangeTexts.join(", ")}`;
 }
 
 function noBackupBeforeMessage(links: readonly BackupLink<Manifest>[], time: number): string {
-  const first = links.reduce((least, { backup }) => Math.min(least, backup.createdAt), Infinity);
-  return `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(first).toISOString()}`;
+  const firstBackupTime = links.reduce((earliest, { backup }) => Math.min(earliest, backup.createdAt), Infinity);
+  return `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(firstBackupTime).toISOString()}`;
 }
 
 function noBackupsMessage(manifests: readonly Manifest[]): string {

@@ -12,15 +12,15 @@
  */
 import * as z from "zod";
 
-const count = z.int().nonnegative();
-const START = z.object({ incarnation: count, nonce: count });
+const nonNegativeInt = z.int().nonnegative();
+const PROCESS_START_SCHEMA = z.object({ incarnation: nonNegativeInt, nonce: nonNegativeInt });
 
-/** A start in a member's own list. `index` is the end of its log at that time. */
-export const LOGGED_START = START.extend({ index: count });
+/** A process start, as a member records it in its own list. `index` is the member's last log index at that time. */
+export const LOGGED_START = PROCESS_START_SCHEMA.extend({ index: nonNegativeInt });
 export type LoggedStart = Readonly<z.infer<typeof LOGGED_START>>;
 
-/** The last start of a member that is running. `member` is its id in hexadecimal. */
-export const MEMBER_START = START.extend({ member: z.string().max(16) });
+/** The latest process start of a running member. `member` is the member id in hexadecimal. */
+export const MEMBER_START = PROCESS_START_SCHEMA.extend({ member: z.string().max(16) });
 export type MemberStart = Readonly<z.infer<typeof MEMBER_START>>;
 
 /** A state of a cluster, with the members that were running when it was read. */
@@ -29,36 +29,32 @@ export interface ObservedState {
   readonly starts?: readonly MemberStart[] | undefined;
 }
 
-const STARTS_MAX = 32;
+const RECORDED_STARTS_MAX = 32;
 
-/**
- * Adds a start to a member's list. A start that is missing from the list may have been a rollback, so the
- * list then begins again.
- */
+/** Adds a process start to a member's list of starts. If the incarnation numbers show that a start is missing, the member's data may have been rolled back at that start. The older starts are then dropped. */
 export function appendStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
-  const isNext = starts.at(-1)?.incarnation === start.incarnation - 1;
-  return [...(isNext ? starts : []), start].slice(-STARTS_MAX);
+  const isNextIncarnation = starts.at(-1)?.incarnation === start.incarnation - 1;
+  return [...(isNextIncarnation ? starts : []), start].slice(-RECORDED_STARTS_MAX);
 }
 
 /**
- * Whether the cluster has kept the entries of a state. A single member may lack them without a rollback of
- * the cluster, because it lagged.
+ * Whether the cluster still has the log entries of an observed state, which means that it was not rolled back. Several members are compared, because a single member may lack the entries just because it lagged.
  *
- * @param startsByMember The start lists of the members that respond, by their ids in hexadecimal.
- * @returns `undefined` if the lists prove neither.
+ * @param startsByMember The lists of process starts of the members that respond, by member id in hexadecimal.
+ * @returns `undefined` if the lists prove neither answer.
  */
 export function hasKeptEntries(
   { appliedIndex, starts = [] }: ObservedState,
   startsByMember: ReadonlyMap<string, readonly LoggedStart[]>,
 ): boolean | undefined {
-  const verdicts = starts.map(({ member, incarnation, nonce }) => {
-    const list = startsByMember.get(member) ?? [];
-    if (!list.some((start) => start.incarnation <= incarnation)) return undefined;
-    const position = list.findIndex((start) => start.incarnation === incarnation && start.nonce === nonce);
-    return position >= 0 && list.slice(position + 1).every(({ index }) => index >= appliedIndex);
+  const verdictPerMember = starts.map(({ member, incarnation, nonce }) => {
+    const loggedStarts = startsByMember.get(member) ?? [];
+    if (!loggedStarts.some((start) => start.incarnation <= incarnation)) return undefined;
+    const position = loggedStarts.findIndex((start) => start.incarnation === incarnation && start.nonce === nonce);
+    return position >= 0 && loggedStarts.slice(position + 1).every(({ index }) => index >= appliedIndex);
   });
   const countVerdicts = (verdict: boolean | undefined): number =>
-    verdicts.filter((other) => other === verdict).length;
+    verdictPerMember.filter((other) => other === verdict).length;
   if (countVerdicts(true) > countVerdicts(false)) return true;
   return countVerdicts(true) === 0 && countVerdicts(false) > countVerdicts(undefined) ? false : undefined;
 }

@@ -22,19 +22,19 @@ import { mapAhead } from "./map-ahead";
  * changed, dropped, repeated, reordered, or taken from another backup.
  */
 const MAGIC = Buffer.from("QRTBACKUP", "latin1");
-const FORMAT = 1;
+const DATA_FORMAT_VERSION = 1;
 const SALT_BYTES = 32;
 const HASH_BYTES = 32;
-const TAG_BYTES = 16;
+const AUTH_TAG_BYTES = 16;
 const FRAME_HEAD_BYTES = 9;
-const END_BYTES = 16;
-const ROWS_FRAME = 1;
-const END_FRAME = 2;
+const END_FRAME_BYTES = 16;
+const FRAME_KIND_ROWS = 1;
+const FRAME_KIND_END = 2;
 /** Chunks are collected up to this size and compressed together. */
 const FRAME_BYTES = 1024 * 1024;
-/** The maximum size of a chunk, far above what members send. Larger frames are not unpacked. */
+/** The maximum size of a chunk of rows, far above what members send. A frame that claims to be larger is not decompressed. */
 export const CHUNK_BYTES_MAX = 64 * 1024 * 1024;
-const PLAIN_BYTES_MAX = FRAME_BYTES + CHUNK_BYTES_MAX + 8;
+const UNCOMPRESSED_FRAME_BYTES_MAX = FRAME_BYTES + CHUNK_BYTES_MAX + 8;
 const COMPRESSION_LEVEL = 3;
 /** How many frames the thread pool compresses or decompresses ahead of the one being used. */
 const FRAMES_AHEAD = 2;
@@ -66,7 +66,7 @@ export interface DataFileOptions {
 }
 
 /**
- * Encodes chunks as a file, with a few frames in memory.
+ * Encodes chunks of rows as a backup's data file. The encoding is streamed, so only a few frames are in memory at a time.
  *
  * @throws {RangeError} A chunk is larger than {@link CHUNK_BYTES_MAX}.
  */
@@ -77,53 +77,53 @@ export async function* encodeData(
   const salt = key === undefined ? Buffer.alloc(SALT_BYTES) : randomBytes(SALT_BYTES);
   const head = encodeHead(id, key !== undefined, salt);
   yield head;
-  const sealer = new Sealer(head, key?.derive("data", salt));
-  for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield sealer.seal(frame);
+  const frameCipher = new FrameCipher(head, key?.derive("data", salt));
+  for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield frameCipher.seal(frame);
 }
 
 async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
   let buffered: Uint8Array[] = [];
   let bufferedBytes = 0;
-  let frames = 0;
-  let bytes = 0;
+  let frameCount = 0;
+  let totalChunkBytes = 0;
   for await (const chunk of chunks) {
     if (chunk.length > CHUNK_BYTES_MAX) throw new RangeError(`a chunk of ${chunk.length} bytes`);
     buffered.push(uint32(chunk.length), chunk);
     bufferedBytes += 4 + chunk.length;
-    bytes += chunk.length;
+    totalChunkBytes += chunk.length;
     if (bufferedBytes < FRAME_BYTES) continue;
-    yield { kind: ROWS_FRAME, plain: Buffer.concat(buffered) };
-    frames += 1;
+    yield { kind: FRAME_KIND_ROWS, plain: Buffer.concat(buffered) };
+    frameCount += 1;
     buffered = [];
     bufferedBytes = 0;
   }
   if (buffered.length > 0) {
-    yield { kind: ROWS_FRAME, plain: Buffer.concat(buffered) };
-    frames += 1;
+    yield { kind: FRAME_KIND_ROWS, plain: Buffer.concat(buffered) };
+    frameCount += 1;
   }
-  const end = Buffer.alloc(END_BYTES);
-  end.writeBigUInt64BE(BigInt(frames), 0);
-  end.writeBigUInt64BE(BigInt(bytes), 8);
-  yield { kind: END_FRAME, plain: end };
+  const endFramePayload = Buffer.alloc(END_FRAME_BYTES);
+  endFramePayload.writeBigUInt64BE(BigInt(frameCount), 0);
+  endFramePayload.writeBigUInt64BE(BigInt(totalChunkBytes), 8);
+  yield { kind: FRAME_KIND_END, plain: endFramePayload };
 }
 
 async function compressFrame({ kind, plain }: Frame): Promise<CompressedFrame> {
-  const packed = await compress(plain, {
-    // Compresses everything in one step. By default each 16 KiB waits for a thread again.
+  const compressed = await compress(plain, {
+    // A large output buffer lets zstd compress the frame in one step. With the default size, each 16 KiB would wait for a pool thread again.
     chunkSize: compressedBytesMax(plain.length),
     params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
   });
-  return { kind, plainBytes: plain.length, compressed: packed };
+  return { kind, plainBytes: plain.length, compressed };
 }
 
 async function decompressFrame(
   id: string,
-  { kind, plainBytes, compressed: packed }: CompressedFrame,
+  { kind, plainBytes, compressed }: CompressedFrame,
 ): Promise<Frame> {
   try {
-    const plain = await decompress(packed, {
+    const plain = await decompress(compressed, {
       maxOutputLength: Math.max(1, plainBytes),
-      // With a byte to spare, because a full buffer makes zlib allocate the next one.
+      // The output buffer has one spare byte, because zlib allocates another buffer as soon as this one is full.
       chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
     });
     if (plain.length === plainBytes) return { kind, plain };
@@ -134,8 +134,7 @@ async function decompressFrame(
 }
 
 /**
- * Decodes the chunks of a file. Each is returned after its frame was checked. The data is complete only if
- * this ends without an error.
+ * Decodes a backup's data file into chunks of rows. Each chunk is yielded after its frame was checked. The data is known to be complete only when the iteration ends without an error.
  *
  * @throws {BackupCorruptError} Data is missing, changed, or was added.
  * @throws {BackupKeyError} The data is encrypted and there is no key, or the reverse.
@@ -147,78 +146,76 @@ export async function* decodeData(
 ): AsyncGenerator<Uint8Array> {
   const { id, key } = options;
   await using reader = new ExactReader(content);
-  const take = async (bytes: number): Promise<Buffer> => {
-    const taken = await reader.take(bytes);
-    if (taken === undefined) throw new BackupCorruptError(id, "its data are cut short");
-    return taken;
+  const readExactly = async (bytes: number): Promise<Buffer> => {
+    const bytesRead = await reader.take(bytes);
+    if (bytesRead === undefined) throw new BackupCorruptError(id, "its data are cut short");
+    return bytesRead;
   };
-  const { head, salt } = await readHead(options, take);
-  const sealer = new Sealer(head, key?.derive("data", salt));
-  let frames = 0n;
-  let bytes = 0n;
+  const { head, salt } = await readHead(options, readExactly);
+  const frameCipher = new FrameCipher(head, key?.derive("data", salt));
+  let frameCount = 0n;
+  let totalChunkBytes = 0n;
   for await (const frame of mapAhead(
-    sealer.openAll(id, take),
+    frameCipher.openAll(id, readExactly),
     (compressed) => decompressFrame(id, compressed),
     FRAMES_AHEAD,
   )) {
-    if (frame.kind === END_FRAME) {
+    if (frame.kind === FRAME_KIND_END) {
       const { plain } = frame;
       const totalsMatch =
-        plain.length === END_BYTES &&
-        plain.readBigUInt64BE(0) === frames &&
-        plain.readBigUInt64BE(8) === bytes;
+        plain.length === END_FRAME_BYTES &&
+        plain.readBigUInt64BE(0) === frameCount &&
+        plain.readBigUInt64BE(8) === totalChunkBytes;
       if (!totalsMatch) throw new BackupCorruptError(id, "its data do not hold what their end says");
       if ((await reader.take(1)) !== undefined)
         throw new BackupCorruptError(id, "something follows the end of its data");
       return;
     }
-    frames += 1n;
+    frameCount += 1n;
     for (let offset = 0; offset < frame.plain.length;) {
-      const end = offset + 4 <= frame.plain.length ? offset + 4 + frame.plain.readUInt32BE(offset) : Infinity;
-      if (end > frame.plain.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
-      bytes += BigInt(end - offset - 4);
-      yield frame.plain.subarray(offset + 4, end);
-      offset = end;
+      const chunkEnd = offset + 4 <= frame.plain.length ? offset + 4 + frame.plain.readUInt32BE(offset) : Infinity;
+      if (chunkEnd > frame.plain.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
+      totalChunkBytes += BigInt(chunkEnd - offset - 4);
+      yield frame.plain.subarray(offset + 4, chunkEnd);
+      offset = chunkEnd;
     }
   }
 }
 
 function encodeHead(id: string, isEncrypted: boolean, salt: Uint8Array): Buffer {
-  const name = Buffer.from(id, "latin1");
+  const idBytes = Buffer.from(id, "latin1");
   return Buffer.concat([
     MAGIC,
-    Buffer.from([FORMAT, isEncrypted ? 1 : 0]),
+    Buffer.from([DATA_FORMAT_VERSION, isEncrypted ? 1 : 0]),
     salt,
-    Buffer.from([name.length]),
-    name,
+    Buffer.from([idBytes.length]),
+    idBytes,
   ]);
 }
 
 async function readHead(
   { id, key }: DataFileOptions,
-  take: (bytes: number) => Promise<Buffer>,
+  readExactly: (bytes: number) => Promise<Buffer>,
 ): Promise<{ head: Buffer; salt: Buffer }> {
-  const start = await take(MAGIC.length + 2 + SALT_BYTES + 1);
-  if (!start.subarray(0, MAGIC.length).equals(MAGIC))
+  const fixedHeader = await readExactly(MAGIC.length + 2 + SALT_BYTES + 1);
+  if (!fixedHeader.subarray(0, MAGIC.length).equals(MAGIC))
     throw new BackupCorruptError(id, "its data are not those of a backup");
-  const format = start[MAGIC.length]!;
-  if (format !== FORMAT) throw new BackupFormatError(id, format);
-  const isEncrypted = start[MAGIC.length + 1] === 1;
+  const format = fixedHeader[MAGIC.length]!;
+  if (format !== DATA_FORMAT_VERSION) throw new BackupFormatError(id, format);
+  const isEncrypted = fixedHeader[MAGIC.length + 1] === 1;
   if (isEncrypted && key === undefined)
     throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
   if (!isEncrypted && key !== undefined)
     throw new BackupKeyError(id, "it is not encrypted, and a key was given");
-  const salt = start.subarray(MAGIC.length + 2, MAGIC.length + 2 + SALT_BYTES);
-  const name = await take(start.at(-1)!);
-  if (name.toString("latin1") !== id)
-    throw new BackupCorruptError(id, `its data are those of ${JSON.stringify(name.toString("latin1"))}`);
-  return { head: Buffer.concat([start, name]), salt };
+  const salt = fixedHeader.subarray(MAGIC.length + 2, MAGIC.length + 2 + SALT_BYTES);
+  const idBytes = await readExactly(fixedHeader.at(-1)!);
+  if (idBytes.toString("latin1") !== id)
+    throw new BackupCorruptError(id, `its data are those of ${JSON.stringify(idBytes.toString("latin1"))}`);
+  return { head: Buffer.concat([fixedHeader, idBytes]), salt };
 }
 
-/**
- * Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must pass in order.
- */
-class Sealer {
+/** Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must be processed in order. */
+class FrameCipher {
   readonly #headHash: Buffer;
   #chainHash: Buffer;
   #frameNumber = 0n;
@@ -231,59 +228,59 @@ class Sealer {
     this.#chainHash = this.#headHash;
   }
 
-  seal({ kind, plainBytes, compressed: packed }: CompressedFrame): Uint8Array {
-    const sealed = this.key === undefined ? packed : this.#encrypt(this.key, kind, packed);
+  seal({ kind, plainBytes, compressed }: CompressedFrame): Uint8Array {
+    const sealed = this.key === undefined ? compressed : this.#encrypt(this.key, kind, compressed);
     const head = frameHead(kind, plainBytes, sealed.length);
-    this.#advance(head, sealed);
+    this.#advanceHashChain(head, sealed);
     return Buffer.concat([head, sealed, this.#chainHash]);
   }
 
-  /** Checks and decrypts the frames, up to the one of kind end. */
-  async *openAll(id: string, take: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
-    for (let frame: CompressedFrame | undefined; frame?.kind !== END_FRAME;)
-      yield (frame = await this.#open(id, take));
+  /** Verifies and decrypts all frames, up to and including the end frame. */
+  async *openAll(id: string, readExactly: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
+    for (let frame: CompressedFrame | undefined; frame?.kind !== FRAME_KIND_END;)
+      yield (frame = await this.#readFrame(id, readExactly));
   }
 
-  async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<CompressedFrame> {
-    const head = await take(FRAME_HEAD_BYTES);
+  async #readFrame(id: string, readExactly: (bytes: number) => Promise<Buffer>): Promise<CompressedFrame> {
+    const head = await readExactly(FRAME_HEAD_BYTES);
     const kind = head[0]!;
     const plainBytes = head.readUInt32BE(1);
     const sealedBytes = head.readUInt32BE(5);
-    // Incompressible bytes get a little larger, so the sealed size has its own limit.
+    // Compression makes incompressible data a little larger, so the stored (sealed) size has a higher limit than the uncompressed size.
     if (
-      (kind !== ROWS_FRAME && kind !== END_FRAME) ||
-      plainBytes > PLAIN_BYTES_MAX ||
+      (kind !== FRAME_KIND_ROWS && kind !== FRAME_KIND_END) ||
+      plainBytes > UNCOMPRESSED_FRAME_BYTES_MAX ||
       sealedBytes > compressedBytesMax(plainBytes)
     )
       throw new BackupCorruptError(id, "a frame of its data is invalid");
-    const sealed = await take(sealedBytes);
-    const chain = await take(HASH_BYTES);
-    const number = this.#frameNumber;
-    this.#advance(head, sealed);
-    if (!timingSafeEqual(chain, this.#chainHash)) throw new BackupCorruptError(id, "its data were changed");
-    const packed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, number);
-    return { kind, plainBytes, compressed: packed };
+    const sealed = await readExactly(sealedBytes);
+    const storedChainHash = await readExactly(HASH_BYTES);
+    const frameNumber = this.#frameNumber;
+    this.#advanceHashChain(head, sealed);
+    if (!timingSafeEqual(storedChainHash, this.#chainHash)) throw new BackupCorruptError(id, "its data were changed");
+    const compressed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, frameNumber);
+    return { kind, plainBytes, compressed };
   }
 
-  #advance(head: Uint8Array, sealed: Uint8Array): void {
+  #advanceHashChain(head: Uint8Array, sealed: Uint8Array): void {
     this.#chainHash = createHash("sha256").update(this.#chainHash).update(head).update(sealed).digest();
     this.#frameNumber += 1n;
   }
 
-  #encrypt(key: Uint8Array, kind: number, packed: Uint8Array): Buffer {
+  #encrypt(key: Uint8Array, kind: number, compressed: Uint8Array): Buffer {
     const cipher = createCipheriv("aes-256-gcm", key, nonce(this.#frameNumber));
     cipher.setAAD(this.#additionalData(kind, this.#frameNumber));
-    return Buffer.concat([cipher.update(packed), cipher.final(), cipher.getAuthTag()]);
+    return Buffer.concat([cipher.update(compressed), cipher.final(), cipher.getAuthTag()]);
   }
 
-  #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, number: bigint): Buffer {
-    if (sealed.length < TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
-    const decipher = createDecipheriv("aes-256-gcm", key, nonce(number), { authTagLength: TAG_BYTES });
-    decipher.setAAD(this.#additionalData(kind, number));
-    decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
+  #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, frameNumber: bigint): Buffer {
+    if (sealed.length < AUTH_TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
+    const decipher = createDecipheriv("aes-256-gcm", key, nonce(frameNumber), { authTagLength: AUTH_TAG_BYTES });
+    decipher.setAAD(this.#additionalData(kind, frameNumber));
+    decipher.setAuthTag(sealed.subarray(sealed.length - AUTH_TAG_BYTES));
     try {
       return Buffer.concat([
-        decipher.update(sealed.subarray(0, sealed.length - TAG_BYTES)),
+        decipher.update(sealed.subarray(0, sealed.length - AUTH_TAG_BYTES)),
         decipher.final(),
       ]);
     } catch {
@@ -294,17 +291,15 @@ class Sealer {
     }
   }
 
-  #additionalData(kind: number, number: bigint): Buffer {
-    return Buffer.concat([this.#headHash, nonce(number), Buffer.from([kind])]);
+  #additionalData(kind: number, frameNumber: bigint): Buffer {
+    return Buffer.concat([this.#headHash, nonce(frameNumber), Buffer.from([kind])]);
   }
 }
 
-/**
- * The number of the frame. Other files use the same nonces, which is safe because each file has its own key.
- */
-function nonce(number: bigint): Buffer {
+/** Returns the AES-GCM nonce of a frame, which is the frame's number. Other files use the same nonces. That is safe, because each file has its own key. */
+function nonce(frameNumber: bigint): Buffer {
   const bytes = Buffer.alloc(12);
-  bytes.writeBigUInt64BE(number, 4);
+  bytes.writeBigUInt64BE(frameNumber, 4);
   return bytes;
 }
 
@@ -318,7 +313,7 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
-/** Reads exact numbers of bytes from a stream. Closing it ends the stream. */
+/** Reads exact numbers of bytes from a stream. Disposing of the reader closes the stream. */
 class ExactReader implements AsyncDisposable {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #buffered: Buffer = Buffer.alloc(0);
@@ -327,7 +322,7 @@ class ExactReader implements AsyncDisposable {
     this.#chunks = content[Symbol.asyncIterator]();
   }
 
-  /** @returns A copy, or `undefined` if the stream ends before. */
+  /** Returns the next `bytes` bytes, or `undefined` if the stream ends earlier. */
   async take(bytes: number): Promise<Buffer | undefined> {
     const parts = [this.#buffered];
     let availableBytes = this.#buffered.length;
@@ -338,9 +333,9 @@ class ExactReader implements AsyncDisposable {
       parts.push(Buffer.from(buffer, byteOffset, byteLength));
       availableBytes += byteLength;
     }
-    const all = parts.length === 1 ? this.#buffered : Buffer.concat(parts, availableBytes);
-    this.#buffered = all.subarray(bytes);
-    return all.subarray(0, bytes);
+    const combined = parts.length === 1 ? this.#buffered : Buffer.concat(parts, availableBytes);
+    this.#buffered = combined.subarray(bytes);
+    return combined.subarray(0, bytes);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

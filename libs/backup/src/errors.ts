@@ -1,4 +1,4 @@
-/** A backup is truncated, changed, or mixed up with another one. */
+/** A backup is truncated, was changed, or has parts of another backup. */
 export class BackupCorruptError extends Error {
   override readonly name = "BackupCorruptError";
   readonly code = "backup-damaged";
@@ -26,7 +26,7 @@ export class BackupUnreadableError extends Error {
   }
 }
 
-/** The key is missing or wrong. */
+/** The backup's encryption key is missing or wrong. */
 export class BackupKeyError extends Error {
   override readonly name = "BackupKeyError";
   readonly code = "backup-key";
@@ -49,7 +49,7 @@ export class KeyFileError extends Error {
   }
 }
 
-/** A newer build made the backup. */
+/** The backup has a format that only a newer build can read. */
 export class BackupFormatError extends Error {
   override readonly name = "BackupFormatError";
   readonly code = "backup-format";

@@ -37,32 +37,26 @@ import {
 } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
-  /**
-   * The id shown to users and given in flags: the cluster id, then the lineage's `mark` (a nonce) and the
-   * number of rollbacks, if any.
-   */
+  /** The history's id, which users see and pass in flags. It consists of the cluster id, the cluster's random nonce (`lineage.mark`) and the number of rollbacks, if any. */
   readonly id: string;
   readonly lineage: Lineage;
-  /** The branch. Its `since` is `Infinity` before the first backup. */
+  /** The period between two rollbacks that this history covers. `branch.since` is `Infinity` before the first backup. */
   readonly branch: Branch;
-  /** The backups that were made on this branch, oldest first. */
+  /** The backups that this cluster made itself since its last rollback, oldest first. Inherited backups are left out. */
   readonly ownBackups: readonly B[];
-  /** The inherited backups, followed by `ownBackups`. */
+  /** The backups inherited from the source history, followed by this history's own backups. */
   readonly backups: readonly B[];
-  /** The history from which it has forked, and the last revision that they are known to share. */
+  /** The history that this history began from by a rollback, a recovery or a restore, and the last revision that both are known to share. */
   readonly source: { readonly history: History<B>; readonly revision: number } | undefined;
-  /** The histories that this one replaced or was meant to replace, directly or indirectly. */
+  /** The earlier histories that this history replaced or was meant to replace, directly or indirectly. */
   readonly predecessors: ReadonlySet<History<B>>;
   /** Whether another history has replaced this one. If not, its cluster may still be running. */
   readonly isReplaced: boolean;
-  /**
-   * The histories that ran at the same time as this one, and were never replaced. Only an operator can choose
-   * between them.
-   */
+  /** The histories whose clusters ran at the same time as this history's cluster, and were never replaced. Only an operator can choose between them. */
   readonly concurrentHistories: readonly History<B>[];
 }
 
-/** The cluster that an agent backs up. It has a history even before its first backup. */
+/** The cluster that an agent currently backs up. This cluster gets a backup history even before its first backup. */
 export interface RunningCluster {
   readonly lineage: Lineage;
   readonly branch: Branch;
@@ -70,44 +64,41 @@ export interface RunningCluster {
 
 type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof History<B>]: History<B>[field] };
 
+/** The branch of a cluster that has never been rolled back, and has no backup yet. */
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
-/**
- * Groups backups into histories. The last one is the one to restore. A history comes after its predecessors,
- * because the agent of an abandoned site may go on making backups. Where that gives no order, the time of the
- * last backup decides.
- */
+/** Groups backups into histories, one for each cluster and rollback. The last history in the result is the one to restore. A history is sorted after the histories that it replaced, even if those have newer backups: the agent of an abandoned site may go on making backups. Otherwise the time of the last backup decides the order. */
 export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   running?: RunningCluster,
 ): History<B>[] {
-  const drafts = groupByBranch(backups.toSorted(compareByAge), running);
-  const inherited = new Set<MutableHistory<B>>();
-  for (const history of drafts) inheritFromSource(history, drafts, inherited);
-  const lastTimes = new Map(drafts.map((history) => [history, lastBackupTime(history)]));
-  for (const history of drafts) {
-    const reachable = new Set<History<B>>([history]);
-    for (const successor of reachable)
-      for (const other of drafts) if (isSuccessorOf(successor, other)) reachable.add(other);
-    reachable.delete(history);
-    history.predecessors = reachable;
-    history.isReplaced = drafts.some((other) => replaces(other, history, lastTimes.get(history)!));
+  const histories = groupByBranch(backups.toSorted(compareByAge), running);
+  const visitedHistories = new Set<MutableHistory<B>>();
+  for (const history of histories) inheritFromSource(history, histories, visitedHistories);
+  const lastBackupTimes = new Map(histories.map((history) => [history, lastBackupTime(history)]));
+  for (const history of histories) {
+    const transitivePredecessors = new Set<History<B>>([history]);
+    for (const successor of transitivePredecessors)
+      for (const other of histories) if (isSuccessorOf(successor, other)) transitivePredecessors.add(other);
+    transitivePredecessors.delete(history);
+    history.predecessors = transitivePredecessors;
+    history.isReplaced = histories.some((other) => hasReplaced(other, history, lastBackupTimes.get(history)!));
   }
-  const spans = new Map(drafts.map((history) => [history, activePeriods(history, lastTimes)]));
-  const ranTogether = (first: MutableHistory<B>, second: MutableHistory<B>): boolean =>
+  const activePeriodsByHistory = new Map(histories.map((history) => [history, activePeriods(history, lastBackupTimes)]));
+  const ranConcurrently = (first: MutableHistory<B>, second: MutableHistory<B>): boolean =>
     first !== second &&
     !supersedes(first.lineage, second.lineage) &&
     !supersedes(second.lineage, first.lineage) &&
-    spans
+    activePeriodsByHistory
       .get(first)!
-      .some((a) => spans.get(second)!.some((b) => a.history !== b.history && a.from < b.to && b.from < a.to));
-  for (const history of drafts)
-    history.concurrentHistories = drafts.filter((other) => !other.isReplaced && ranTogether(history, other));
-  const newestFirst = drafts.toSorted((a, b) => lastTimes.get(b)! - lastTimes.get(a)!);
+      .some((a) => activePeriodsByHistory.get(second)!.some((b) => a.history !== b.history && a.from < b.to && b.from < a.to));
+  for (const history of histories)
+    history.concurrentHistories = histories.filter((other) => !other.isReplaced && ranConcurrently(history, other));
+  const newestFirst = histories.toSorted((a, b) => lastBackupTimes.get(b)! - lastBackupTimes.get(a)!);
   return sortTopologically(newestFirst, isSuccessorOf).reverse();
 }
 
-/** Returns the branches of a cluster, the newest last. */
+/** Returns all histories of one cluster, the newest last. The cluster has one history (branch) for each rollback, plus the first. */
 export function branchesOf<H extends History<BackupRecord>>(
   histories: readonly H[],
   cluster: ClusterIdentity,
@@ -117,36 +108,36 @@ export function branchesOf<H extends History<BackupRecord>>(
     .sort((a, b) => a.branch.rollbacks - b.branch.rollbacks);
 }
 
-/** The time of its last backup; `Infinity` for a running cluster that has none yet. */
-export function lastBackupTime({ ownBackups: made }: History<BackupRecord>): number {
-  return maxOf([made.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(made)]);
+/** Returns the time of a history's last backup, or `Infinity` for a running cluster that has no backup yet. */
+export function lastBackupTime({ ownBackups }: History<BackupRecord>): number {
+  return maxOf([ownBackups.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(ownBackups)]);
 }
 
 function groupByBranch<B extends BackupRecord>(
-  sorted: readonly B[],
+  sortedBackups: readonly B[],
   running?: RunningCluster,
 ): MutableHistory<B>[] {
-  const historyKeyOf = historyKeyResolver(sorted, running);
-  const groups = Map.groupBy(sorted, (backup) => formatHistoryId(backup.clusterId, historyKeyOf(backup)));
-  const drafts = [...groups].map(([id, ownBackups]) => {
+  const historyKeyOf = historyKeyResolver(sortedBackups, running);
+  const backupsByHistoryId = Map.groupBy(sortedBackups, (backup) => formatHistoryId(backup.clusterId, historyKeyOf(backup)));
+  const histories = [...backupsByHistoryId].map(([id, ownBackups]) => {
     const { clusterId, createdAt } = ownBackups[0]!;
     const { mark, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
-    const newest = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
-    const lineage = { clusterId, ancestors: [], ...newest, mark, origin: findFirstOrigin(ownBackups) };
-    const since = Math.min(
+    const newestLineage = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
+    const lineage = { clusterId, ancestors: [], ...newestLineage, mark, origin: findFirstOrigin(ownBackups) };
+    const firstBackupTime = Math.min(
       ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity,
       createdAt,
     );
-    return newHistory(id, { lineage, branch: { ...branch, since } }, ownBackups);
+    return newHistory(id, { lineage, branch: { ...branch, since: firstBackupTime } }, ownBackups);
   });
-  if (running === undefined) return drafts;
+  if (running === undefined) return histories;
   const { lineage, branch } = running;
-  const runningHistory = branchesOf(drafts, lineage).findLast(
+  const runningHistory = branchesOf(histories, lineage).findLast(
     (draft) => draft.branch.rollbacks === branch.rollbacks,
   );
   if (runningHistory === undefined)
     return [
-      ...drafts,
+      ...histories,
       newHistory(formatHistoryId(lineage.clusterId, { mark: lineage.mark, branch }), running, []),
     ];
   runningHistory.lineage = {
@@ -154,7 +145,7 @@ function groupByBranch<B extends BackupRecord>(
     mark: runningHistory.lineage.mark,
     origin: lineage.origin ?? runningHistory.lineage.origin,
   };
-  return drafts;
+  return histories;
 }
 
 interface HistoryKey {
@@ -162,28 +153,24 @@ interface HistoryKey {
   readonly branch: Branch;
 }
 
-/**
- * Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is
- * lost, it uses the manifest's label or the other backups of the chain. Failing that, it assumes the first
- * branch.
- */
+/** Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is lost, the function uses the manifest's label, or the other backups of the same chain. Failing that, it assumes that the cluster was never rolled back. */
 function historyKeyResolver(
-  sorted: readonly BackupRecord[],
+  sortedBackups: readonly BackupRecord[],
   running?: RunningCluster,
 ): (backup: BackupRecord) => HistoryKey {
-  const chains = new Map<string, string>();
+  const chainIdsByBackupId = new Map<string, string>();
   const noncesByChain = new Map<string, number>();
-  const branches = new Map<string, Branch>();
-  const oldestNonces = oldestNoncesByCluster(sorted, running?.lineage);
-  for (const { id, stream, parent, lineage, branch } of sorted) {
-    const chain = stream?.id ?? (parent === undefined ? id : (chains.get(parent.id) ?? parent.id));
-    chains.set(id, chain);
-    if (branch !== undefined) branches.set(chain, branch);
-    if (lineage?.mark !== undefined) noncesByChain.set(chain, lineage.mark);
+  const branchesByChain = new Map<string, Branch>();
+  const oldestNonces = oldestNoncesByCluster(sortedBackups, running?.lineage);
+  for (const { id, stream, parent, lineage, branch } of sortedBackups) {
+    const chainId = stream?.id ?? (parent === undefined ? id : (chainIdsByBackupId.get(parent.id) ?? parent.id));
+    chainIdsByBackupId.set(id, chainId);
+    if (branch !== undefined) branchesByChain.set(chainId, branch);
+    if (lineage?.mark !== undefined) noncesByChain.set(chainId, lineage.mark);
   }
   return ({ id, clusterId, lineage, branch, label }) => ({
-    mark: lineage?.mark ?? label?.mark ?? noncesByChain.get(chains.get(id)!) ?? oldestNonces.get(clusterId),
-    branch: branch ?? branches.get(chains.get(id)!) ?? { ...FIRST_BRANCH, rollbacks: label?.rollbacks ?? 0 },
+    mark: lineage?.mark ?? label?.mark ?? noncesByChain.get(chainIdsByBackupId.get(id)!) ?? oldestNonces.get(clusterId),
+    branch: branch ?? branchesByChain.get(chainIdsByBackupId.get(id)!) ?? { ...FIRST_BRANCH, rollbacks: label?.rollbacks ?? 0 },
   });
 }
 
@@ -209,22 +196,21 @@ function newHistory<B extends BackupRecord>(
 }
 
 /**
- * Links a history to its source, and adds the backups that it inherits.
+ * Links a history to the history that it began from (its source), and adds the backups that it inherits from there.
  *
- * @param visited Also stops at a cycle, as between two clusters of which each was once kept in place of the
- *   other.
+ * @param visited The histories that were processed already. This also ends a cycle, which occurs if each of two clusters was once kept in place of the other.
  */
 function inheritFromSource<B extends BackupRecord>(
   history: MutableHistory<B>,
-  all: MutableHistory<B>[],
+  allHistories: MutableHistory<B>[],
   visited: Set<MutableHistory<B>>,
 ): void {
   if (visited.has(history)) return;
   visited.add(history);
-  const [nearest] = sourcesOf(history, all);
-  if (nearest === undefined) return;
-  const [source, { index, revision }] = nearest;
-  inheritFromSource(source, all, visited);
+  const [nearestSource] = findSourceCandidates(history, allHistories);
+  if (nearestSource === undefined) return;
+  const [source, { index, revision }] = nearestSource;
+  inheritFromSource(source, allHistories, visited);
   for (
     let ancestor: History<B> | undefined = source;
     ancestor !== undefined;
@@ -232,19 +218,16 @@ function inheritFromSource<B extends BackupRecord>(
   )
     if (ancestor === history) return;
   history.source = { history: source, revision };
-  const shared = source.backups.filter(
+  const inheritedBackups = source.backups.filter(
     (backup) => backup.appliedIndex <= index && backup.revision <= revision,
   );
-  history.backups = [...shared, ...history.ownBackups];
+  history.backups = [...inheritedBackups, ...history.ownBackups];
 }
 
-/**
- * Yields the histories from which this one may have forked, the nearest first. A more distant one is used if
- * the nearer ones have no backups left.
- */
-function* sourcesOf<B extends BackupRecord>(
-  { lineage, branch, ownBackups: made }: MutableHistory<B>,
-  all: MutableHistory<B>[],
+/** Yields the histories that this history may have begun from, each with the last state that the two share. The nearest comes first. A more distant history is used if the nearer histories have no backups left. */
+function* findSourceCandidates<B extends BackupRecord>(
+  { lineage, branch, ownBackups }: MutableHistory<B>,
+  allHistories: MutableHistory<B>[],
 ): Generator<readonly [MutableHistory<B>, Omit<ForkPoint, "rollbacks">]> {
   const { origin, ancestors } = lineage;
   const forks = [
@@ -252,23 +235,23 @@ function* sourcesOf<B extends BackupRecord>(
     ...(origin === undefined ? [] : [origin]),
   ];
   for (const fork of forks) {
-    const source = branchesOf(all, fork).findLast(
+    const source = branchesOf(allHistories, fork).findLast(
       (candidate) => candidate.branch.rollbacks === (fork.rollbacks ?? candidate.branch.rollbacks),
     );
     if (source !== undefined) yield [source, fork];
   }
   for (const ancestor of ancestors) {
-    const named = all.filter(
+    const historiesOfAncestor = allHistories.filter(
       (candidate) => findAncestor({ ancestors: [ancestor] }, candidate.lineage) !== undefined,
     );
-    const source = named.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
+    const source = historiesOfAncestor.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
-    const fork = ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made });
+    const fork = ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made: ownBackups });
     if (fork !== undefined) yield [source, fork];
   }
 }
 
-/** Whether `successor` was started to replace `other`. */
+/** Whether the history `successor` was started to replace the history `other`, by a rollback, a recovery or a restore. */
 function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRecord>): boolean {
   if (isSameCluster(successor.lineage, other.lineage))
     return successor.branch.rollbacks > other.branch.rollbacks;
@@ -282,11 +265,8 @@ function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRe
   );
 }
 
-/**
- * Whether `successor` really has replaced `other`. A recovery always has, because the operator intended that.
- * A restore or an old disk may instead start a copy, while the original keeps running.
- */
-function replaces(
+/** Whether the history `successor` has really replaced the history `other`. After a recovery this is always true, because the operator intended the replacement. A restore or an old disk may instead start a copy while the original cluster keeps running. */
+function hasReplaced(
   successor: History<BackupRecord>,
   other: History<BackupRecord>,
   lastTimeOfOther: number,
@@ -295,19 +275,19 @@ function replaces(
   return isSuccessorOf(successor, other) && (isRecovery || lastTimeOfOther <= successor.branch.since);
 }
 
-/** Returns the periods in which a history and its sources ran, each source up to the fork. */
+/** Returns the time periods in which a history and the histories that it began from were running. The period of each earlier history ends at the last backup that was inherited from it. */
 function activePeriods<B extends BackupRecord>(
   history: History<B>,
-  lastTimes: ReadonlyMap<History<B>, number>,
+  lastBackupTimes: ReadonlyMap<History<B>, number>,
 ): { readonly history: History<B>; readonly from: number; readonly to: number }[] {
-  const spans =
+  const periods =
     history.ownBackups.length === 0
       ? []
-      : [{ history, from: history.branch.since, to: lastTimes.get(history)! }];
-  const inherited = new Set(history.backups.slice(0, history.backups.length - history.ownBackups.length));
+      : [{ history, from: history.branch.since, to: lastBackupTimes.get(history)! }];
+  const inheritedBackups = new Set(history.backups.slice(0, history.backups.length - history.ownBackups.length));
   for (let source = history.source?.history; source !== undefined; source = source.source?.history) {
-    const last = source.ownBackups.findLast((backup) => inherited.has(backup));
-    if (last !== undefined) spans.push({ history: source, from: source.branch.since, to: last.createdAt });
+    const lastInheritedBackup = source.ownBackups.findLast((backup) => inheritedBackups.has(backup));
+    if (lastInheritedBackup !== undefined) periods.push({ history: source, from: source.branch.since, to: lastInheritedBackup.createdAt });
   }
-  return spans;
+  return periods;
 }

@@ -3,16 +3,13 @@
  */
 export const CONCURRENT_REQUESTS_MAX = 16;
 
-/**
- * Does `work` for several items at once. After a failure it starts no further one, and throws when the others
- * have ended.
- */
+/** Runs `work` for all items with limited concurrency. After a failure no further item is started, and the first error is thrown when the running items have ended. */
 export async function inParallel<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   const failures: unknown[] = [];
-  const waiting = items.entries();
+  const remainingItems = items.entries();
   const runWorker = async (): Promise<void> => {
-    for (const [index, item] of waiting) {
+    for (const [index, item] of remainingItems) {
       if (failures.length > 0) return;
       try {
         results[index] = await work(item);

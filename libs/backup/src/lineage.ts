@@ -4,7 +4,7 @@ import type { Lineage } from "@quorate/lineage";
 import * as z from "zod";
 import { MEMBER_START, type MemberStart } from "./continuity";
 
-/** The last state that a branch is known to share with an earlier branch of its cluster. */
+/** The last state that a cluster after a rollback is known to share with its earlier branch (its life before that rollback). */
 export interface ForkPoint {
   /** Identifies the earlier branch, by its number of rollbacks. */
   readonly rollbacks: number;
@@ -14,80 +14,67 @@ export interface ForkPoint {
 
 /** The life of a cluster between two rollbacks. */
 export interface Branch {
-  /** How often agents have found the cluster rolled back before. */
+  /** The number of rollbacks of the cluster that backup agents had detected when this branch began. */
   readonly rollbacks: number;
-  /**
-   * The time of its first backup, in milliseconds since 1970. It stays known after that backup was removed.
-   */
+  /** The time of this branch's first backup, in milliseconds since 1970. The time stays known after that backup is removed. */
   readonly since: number;
-  /**
-   * Its own fork, then those of the branches that it continues. Empty if no backup could be proven to be
-   * shared.
-   */
+  /** The points at which this branch and its earlier branches diverged from the branch before them, this branch's point first. Empty if no backup could be proven to be shared with an earlier branch. */
   readonly forks: readonly ForkPoint[];
 }
 
-/** The fields that place a backup in a history. A backup of a format before 4 may lack any of them. */
+/** The manifest fields that say which cluster history a backup belongs to. A backup of a format before 4 may lack any of these fields. */
 export interface BackupLineage {
   readonly lineage?: Lineage | undefined;
   readonly branch?: Branch | undefined;
-  /**
-   * A hash of the events of its last revision. A cluster with other events at that revision doesn't continue
-   * this backup.
-   */
+  /** A hash of the events of the backup's last revision. A cluster with other events at that revision doesn't continue this backup. */
   readonly endDigest?: string | undefined;
   /**
    * The number of keys at the end of the backup, shown to an operator who must choose a history. The
    * manifest's `keys` is set only in a full backup.
    */
   readonly keyCount?: number | undefined;
-  /**
-   * No quorum has confirmed its state. So the cluster may have had later revisions at the time of the backup.
-   */
+  /** True if no quorum has confirmed the state in this backup. The cluster may then have had later revisions at the time of the backup. */
   readonly isLeaderless?: boolean | undefined;
-  /** The voters that were running when it was made: see `continuity.ts`. */
+  /** The latest process start of each voter that was running when the backup was made. These starts reveal a later rollback: see `continuity.ts`. */
   readonly starts?: readonly MemberStart[] | undefined;
 }
 
-const count = z.int().nonnegative();
-const id = z
+const nonNegativeInt = z.int().nonnegative();
+const hexIdSchema = z
   .string()
   .regex(/^[0-9a-f]{1,16}$/)
   .transform((text) => parseHexId(text));
-const fork = z.object({ rollbacks: count, index: count, revision: count });
-const lineage = z.object({
-  mark: count.optional(),
+const forkPointSchema = z.object({ rollbacks: nonNegativeInt, index: nonNegativeInt, revision: nonNegativeInt });
+const lineageSchema = z.object({
+  mark: nonNegativeInt.optional(),
   ancestors: z.array(
     z.object({
-      clusterId: id,
-      mark: count.optional(),
-      fork: z.object({ term: count, index: count, revision: count }).optional(),
-      replacedAt: count.optional(),
+      clusterId: hexIdSchema,
+      mark: nonNegativeInt.optional(),
+      fork: z.object({ term: nonNegativeInt, index: nonNegativeInt, revision: nonNegativeInt }).optional(),
+      replacedAt: nonNegativeInt.optional(),
       isFailover: z.boolean().optional(),
       isInPlace: z.boolean().optional(),
-      nextRevision: count.optional(),
+      nextRevision: nonNegativeInt.optional(),
     }),
   ),
-  outlived: z.array(z.object({ clusterId: id, orderedAt: count })).optional(),
-  origin: fork
+  outlived: z.array(z.object({ clusterId: hexIdSchema, orderedAt: nonNegativeInt })).optional(),
+  origin: forkPointSchema
     .extend({
-      clusterId: id,
-      mark: count.optional(),
-      rollbacks: count.optional(),
+      clusterId: hexIdSchema,
+      mark: nonNegativeInt.optional(),
+      rollbacks: nonNegativeInt.optional(),
       hasJumped: z.boolean().optional(),
     })
     .optional(),
 });
 
-/**
- * The schemas of the history fields, as a manifest stores them. The lineage's cluster id is the manifest's
- * own `clusterId`.
- */
+/** The schemas of the manifest fields that identify a backup's history. The stored `lineage` has no cluster id, because the manifest's own `clusterId` is used. */
 export const HISTORY_FIELDS = {
-  lineage: lineage.optional(),
-  branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),
+  lineage: lineageSchema.optional(),
+  branch: z.object({ rollbacks: nonNegativeInt, since: nonNegativeInt, forks: z.array(forkPointSchema) }).optional(),
   endDigest: z.string().optional(),
-  keyCount: count.optional(),
+  keyCount: nonNegativeInt.optional(),
   isLeaderless: z.boolean().optional(),
   starts: z.array(MEMBER_START).optional(),
 };

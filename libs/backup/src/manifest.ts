@@ -18,12 +18,12 @@ export type BackupKind = "full" | "incremental";
 /** The format of new backups. */
 export const BACKUP_FORMAT = 4;
 
-/** The position of a backup in the stream of a continuous backup. See `stream.ts`. */
+/** The position of a backup in a stream, which is the unbroken series of backups that a continuous backup writes. See `stream.ts`. */
 export interface StreamPosition {
   readonly id: string;
-  /** An incremental backup has the log entries after this one, up to its `appliedIndex`. 0 in a full one. */
+  /** An incremental backup has the log entries after this index, up to its `appliedIndex`. The value is 0 in a full backup. */
   readonly sinceIndex: number;
-  /** The number of segments in the backup: more than 1 in a merged one. */
+  /** The number of continuous-backup segments in the backup. It is more than 1 in a merged backup. */
   readonly pieces: number;
 }
 
@@ -31,28 +31,26 @@ export interface StreamPosition {
 export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
   readonly id: string;
   readonly kind: BackupKind;
-  /**
-   * The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none.
-   */
+  /** The backup on which this incremental backup is based, and the hash of that backup's data. The backups that a continuous backup writes have no parent. */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
   readonly stream?: StreamPosition | undefined;
   readonly cluster: string;
   readonly clusterId: bigint;
-  /** The member whose state it is. */
+  /** The id of the member from which the backup was read. */
   readonly memberId: bigint;
   readonly members: readonly { readonly id: bigint; readonly name: string; readonly learner: boolean }[];
   /** When the member opened its snapshot of the store, in milliseconds since 1970 by the agent's clock. */
   readonly createdAt: number;
-  /** The version of the build that made it. */
+  /** The version of the build that made the backup. */
   readonly version: string;
-  /** The backup has the changes after this revision; 0: everything. */
+  /** The backup has the changes after this revision. The value is 0 in a full backup. */
   readonly sinceRevision: number;
 }
 
 /** The manifest fields that are known only after the last row. */
 export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount"> {
   readonly revision: number;
-  /** -1: never compacted. */
+  /** The store's compact revision, or -1 if the store was never compacted. */
   readonly compactRevision: number;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
@@ -80,19 +78,13 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly formatVersion: number;
   readonly data: { readonly bytes: number; readonly sha256: string };
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
-  /** Only in format 2. */
+  /** Identifies the backup's cluster history. Only manifests of format 2 have this label. */
   readonly label?: HistoryLabel | undefined;
-  /**
-   * Its directory below that of the cluster, if that isn't named by its id. This is not stored, so a backup
-   * may be moved.
-   */
+  /** The backup's directory relative to the cluster's directory, if the directory is not simply named by the backup id. The path is not stored in the manifest, so a backup may be moved. */
   readonly path?: string | undefined;
 }
 
-/**
- * Decides whether a manifest gets all of its `count` timestamps. The manifest that it receives has only the
- * {@link coarseTimestamps}.
- */
+/** Decides whether all `count` timestamps of a manifest are decoded. The manifest that is passed in has only a few timestamps (see {@link coarseTimestamps}). */
 export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
 /**
@@ -107,60 +99,60 @@ export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
 export const TIMESTAMPS_MAX = 100_000;
 
-const id = z.string().regex(/^\d{8}t\d{6}z-\d{1,16}-(full|incr)-[0-9a-f]{8}$/);
-const hex = z.string().regex(/^[0-9a-f]{1,16}$/);
-const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
-const count = z.number().int().nonnegative();
-const signed = z.number().int().min(-1);
+const backupIdSchema = z.string().regex(/^\d{8}t\d{6}z-\d{1,16}-(full|incr)-[0-9a-f]{8}$/);
+const hexIdSchema = z.string().regex(/^[0-9a-f]{1,16}$/);
+const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/);
+const nonNegativeInt = z.number().int().nonnegative();
+const compactRevisionSchema = z.number().int().min(-1);
 
-const schema = z.strictObject({
+const manifestSchema = z.strictObject({
   formatVersion: z.int().min(1),
-  id,
+  id: backupIdSchema,
   kind: z.enum(["full", "incremental"]),
-  parent: z.strictObject({ id, sha256 }).optional(),
+  parent: z.strictObject({ id: backupIdSchema, sha256: sha256Schema }).optional(),
   stream: z
-    .strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: count, pieces: count.min(1) })
+    .strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: nonNegativeInt, pieces: nonNegativeInt.min(1) })
     .optional(),
   cluster: z.string().regex(CLUSTER_NAME),
-  clusterId: hex,
+  clusterId: hexIdSchema,
   ...HISTORY_FIELDS,
-  memberId: hex,
+  memberId: hexIdSchema,
   members: z
-    .array(z.strictObject({ id: hex, name: z.string().max(1024), learner: z.boolean() }))
+    .array(z.strictObject({ id: hexIdSchema, name: z.string().max(1024), learner: z.boolean() }))
     .max(MEMBERS_MAX),
-  createdAt: count,
+  createdAt: nonNegativeInt,
   version: z.string().max(256),
-  sinceRevision: count,
-  revision: count,
-  compactRevision: signed,
-  appliedIndex: count,
-  appliedTerm: count,
-  rows: count,
-  rowBytes: count,
-  keys: count,
-  hashKv: z.strictObject({ hash: count, revision: count, compactRevision: signed }).optional(),
-  // `z.array` would make objects for each of the numbers.
+  sinceRevision: nonNegativeInt,
+  revision: nonNegativeInt,
+  compactRevision: compactRevisionSchema,
+  appliedIndex: nonNegativeInt,
+  appliedTerm: nonNegativeInt,
+  rows: nonNegativeInt,
+  rowBytes: nonNegativeInt,
+  keys: nonNegativeInt,
+  hashKv: z.strictObject({ hash: nonNegativeInt, revision: nonNegativeInt, compactRevision: compactRevisionSchema }).optional(),
+  // A custom check is used, because `z.array` would allocate objects for each of the many numbers.
   marks: z.custom<number[]>(
     (deltas) =>
       Array.isArray(deltas) &&
       deltas.length <= NUMBERS_PER_TIMESTAMP * TIMESTAMPS_MAX &&
       deltas.every(Number.isSafeInteger),
   ),
-  data: z.strictObject({ bytes: count, sha256 }),
+  data: z.strictObject({ bytes: nonNegativeInt, sha256: sha256Schema }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
 
 /**
  * Makes the id of a new backup. Ids sort by time and contain the kind.
  *
- * @param random 8 hexadecimal digits.
+ * @param randomSuffix 8 hexadecimal digits.
  */
-export function backupId(kind: BackupKind, createdAt: number, revision: number, random: string): string {
+export function backupId(kind: BackupKind, createdAt: number, revision: number, randomSuffix: string): string {
   const time = new Date(createdAt)
     .toISOString()
     .replaceAll(/[-:]|\.\d+/g, "")
     .toLowerCase();
-  return `${time}-${revision}-${kind === "full" ? "full" : "incr"}-${random}`;
+  return `${time}-${revision}-${kind === "full" ? "full" : "incr"}-${randomSuffix}`;
 }
 
 /** Returns the time, to the second, and the revision that a backup id contains. */
@@ -177,9 +169,9 @@ export function parseTimeOfName(name: string): number {
   return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
-/** True if {@link backupId} could have made this id. Only such ids become part of a name. */
+/** True if {@link backupId} could have made this id. Only such ids are used in blob names. */
 export function isBackupId(text: string): boolean {
-  return id.safeParse(text).success;
+  return backupIdSchema.safeParse(text).success;
 }
 
 /**
@@ -189,24 +181,26 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  const { label: _label, path: _path, lineage, marks, ...rest } = manifest;
+  const { label: _label, path: _path, lineage, marks, ...otherFields } = manifest;
   const { mark, ancestors, outlived, origin } = lineage ?? {};
   const body = JSON.stringify(
-    { ...rest, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packTimestamps(marks) },
+    { ...otherFields, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packTimestamps(marks) },
     (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
   );
   return appendSeal(body, key);
 }
 
 /**
- * @param name The stored name. The manifest must have the same id.
- * @param key Without it the manifest of an encrypted backup is read but not authenticated.
+ * Parses and authenticates a stored manifest.
+ *
+ * @param expectedId The backup id under which the manifest is stored. The manifest must have the same id.
+ * @param key The encryption key. Without it, the manifest of an encrypted backup is read but not authenticated.
  * @throws {BackupCorruptError} The manifest was changed or is incomplete.
- * @throws {BackupFormatError} A newer build wrote it.
- * @throws {BackupKeyError} It was made with another key, or without one.
+ * @throws {BackupFormatError} A newer build wrote the manifest.
+ * @throws {BackupKeyError} The backup was made with another key, or without a key.
  */
 export function decodeManifest(
-  name: string,
+  expectedId: string,
   bytes: Uint8Array,
   key: BackupKey | undefined,
   wantsTimestamps: WantsTimestamps = () => true,
@@ -214,25 +208,25 @@ export function decodeManifest(
   const text = Buffer.from(bytes).toString("utf8");
   const newlineIndex = text.indexOf("\n");
   if (newlineIndex < 0 || !text.endsWith("\n"))
-    throw new BackupCorruptError(name, "its manifest is cut short");
+    throw new BackupCorruptError(expectedId, "its manifest is cut short");
   const body = text.slice(0, newlineIndex);
-  const { timestampDeltas: steps, ...manifest } = parse(name, body);
+  const { timestampDeltas, ...manifest } = parseManifestJson(expectedId, body);
   const { encryption } = manifest;
-  // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
-  if (encryption === undefined && key !== undefined) throw notEncryptedError(name);
+  // If a key is given, unencrypted backups are refused. Otherwise somebody without the key could replace an encrypted backup with an unencrypted backup.
+  if (encryption === undefined && key !== undefined) throw notEncryptedError(expectedId);
   const canAuthenticate = encryption === undefined || key !== undefined;
   if (canAuthenticate && !isSealValid(body, text.slice(newlineIndex + 1, -1), keyOfBackup(manifest, key)))
-    throw new BackupCorruptError(name, "its manifest was changed");
-  if (manifest.id !== name) throw new BackupCorruptError(name, `its manifest is that of ${manifest.id}`);
-  return wantsTimestamps(manifest, steps.length / NUMBERS_PER_TIMESTAMP)
-    ? { ...manifest, marks: unpackTimestamps(steps) }
+    throw new BackupCorruptError(expectedId, "its manifest was changed");
+  if (manifest.id !== expectedId) throw new BackupCorruptError(expectedId, `its manifest is that of ${manifest.id}`);
+  return wantsTimestamps(manifest, timestampDeltas.length / NUMBERS_PER_TIMESTAMP)
+    ? { ...manifest, marks: unpackTimestamps(timestampDeltas) }
     : manifest;
 }
 
 /**
- * Returns the one of `keys` with which a backup was encrypted.
+ * Returns the key with which a backup was encrypted. It is the current key or one of the former keys in `keys`.
  *
- * @throws {BackupKeyError} It is none of them.
+ * @throws {BackupKeyError} The backup was encrypted with none of these keys.
  */
 export function keyOfBackup(
   { id, encryption }: Pick<Manifest, "id" | "encryption">,
@@ -248,40 +242,40 @@ export function keyOfBackup(
 }
 
 /** Returns the error for an unencrypted backup. With a key, only encrypted backups are accepted. */
-export function notEncryptedError(name: string): BackupKeyError {
+export function notEncryptedError(id: string): BackupKeyError {
   return new BackupKeyError(
-    name,
+    id,
     "it is not encrypted, so the key does not vouch for it. To use a backup from before the key, leave the key out and name it with --backup. Or delete it",
   );
 }
 
-function parse(name: string, body: string): Manifest & { readonly timestampDeltas: readonly number[] } {
+function parseManifestJson(id: string, body: string): Manifest & { readonly timestampDeltas: readonly number[] } {
   let json: unknown;
   try {
     json = JSON.parse(body);
   } catch {
-    throw new BackupCorruptError(name, "its manifest is no JSON");
+    throw new BackupCorruptError(id, "its manifest is no JSON");
   }
-  const version = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  if (typeof version === "number" && version > BACKUP_FORMAT) throw new BackupFormatError(name, version);
-  const { json: upgraded, label } = upgradeManifest(json);
-  const parsed = schema.safeParse(upgraded);
+  const formatVersion = (json as { formatVersion?: unknown } | null)?.formatVersion;
+  if (typeof formatVersion === "number" && formatVersion > BACKUP_FORMAT) throw new BackupFormatError(id, formatVersion);
+  const { json: upgradedJson, label } = upgradeManifest(json);
+  const parsed = manifestSchema.safeParse(upgradedJson);
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
     throw new BackupCorruptError(
-      name,
+      id,
       `its manifest is invalid at ${issue?.path.join(".")}: ${issue?.message}`,
     );
   }
-  const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...rest } = parsed.data;
-  const hasPredecessor = rest.stream ? rest.sinceRevision > 0 : parent !== undefined;
-  if (rest.stream && parent) throw new BackupCorruptError(name, "its manifest names a parent in a stream");
-  if ((rest.kind === "incremental") !== hasPredecessor || (!hasPredecessor && rest.sinceRevision > 0))
-    throw new BackupCorruptError(name, "its manifest has no parent");
+  const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...otherFields } = parsed.data;
+  const isBasedOnEarlierBackup = otherFields.stream ? otherFields.sinceRevision > 0 : parent !== undefined;
+  if (otherFields.stream && parent) throw new BackupCorruptError(id, "its manifest names a parent in a stream");
+  if ((otherFields.kind === "incremental") !== isBasedOnEarlierBackup || (!isBasedOnEarlierBackup && otherFields.sinceRevision > 0))
+    throw new BackupCorruptError(id, "its manifest has no parent");
   return {
-    ...rest,
-    timestampDeltas: rest.marks,
-    marks: coarseTimestamps(rest.marks),
+    ...otherFields,
+    timestampDeltas: otherFields.marks,
+    marks: coarseTimestamps(otherFields.marks),
     ...(label && { label }),
     ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),
     parent,

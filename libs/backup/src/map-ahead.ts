@@ -1,36 +1,35 @@
 /**
- * Yields the result of `work` for each item, in order. The work on the next items goes on while the reader
- * uses a result. A failure, also of `items`, is thrown only after all results before it.
+ * Yields the result of `work` for each item, in order. The next items are processed while the consumer uses a result. An error of `work` or of `items` is thrown only after all earlier results have been yielded.
  *
- * @param aheadMax How many items are begun beyond the one that the reader waits for.
+ * @param lookaheadMax The maximum number of items that are started beyond the item that the consumer waits for.
  */
 export async function* mapAhead<Item, Result>(
   items: AsyncIterable<Item>,
   work: (item: Item) => Promise<Result>,
-  aheadMax: number,
+  lookaheadMax: number,
 ): AsyncGenerator<Result> {
   const inFlight: Promise<Result>[] = [];
-  for await (const { result } of beginEach(items, work)) {
+  for await (const { result } of startWorkForEachItem(items, work)) {
     inFlight.push(result);
-    if (inFlight.length > aheadMax) yield await inFlight.shift()!;
+    if (inFlight.length > lookaheadMax) yield await inFlight.shift()!;
   }
   for (const result of inFlight) yield await result;
 }
 
-async function* beginEach<Item, Result>(
+async function* startWorkForEachItem<Item, Result>(
   items: AsyncIterable<Item>,
   work: (item: Item) => Promise<Result>,
 ): AsyncGenerator<{ readonly result: Promise<Result> }> {
   try {
-    for await (const item of items) yield wrapped(work(item));
+    for await (const item of items) yield wrapPromise(work(item));
   } catch (error) {
-    yield wrapped(Promise.reject(error as Error));
+    yield wrapPromise(Promise.reject(error as Error));
   }
 }
 
 /** Wraps a promise in an object, so that an async generator can yield it without awaiting it. */
-function wrapped<Result>(result: Promise<Result>): { readonly result: Promise<Result> } {
-  // The reader gets the error when it reaches this result, unless it has stopped reading.
+function wrapPromise<Result>(result: Promise<Result>): { readonly result: Promise<Result> } {
+  // Prevent an unhandled rejection. The consumer still gets the error when it reaches this result.
   result.catch(() => undefined);
   return { result };
 }

@@ -1,28 +1,25 @@
-/**
- * What a member remembers on behalf of backups: its starts and the known targets. It reports that as JSON
- * with its status.
- */
+/** The data that a member stores for backup agents: the list of its process starts, and the backup targets that it knows. The member reports this data as JSON with its status. */
 import * as z from "zod";
 import { LOGGED_START } from "./continuity";
 import { KNOWN_TARGET } from "./known-targets";
 
-const QUERY = z.object({ remember: KNOWN_TARGET.optional() });
-const MEMORY = z.object({
+const QUERY_SCHEMA = z.object({ remember: KNOWN_TARGET.optional() });
+const BACKUP_MEMORY_SCHEMA = z.object({
   starts: z.array(LOGGED_START).readonly(),
   targets: z.array(KNOWN_TARGET).readonly(),
 });
 
-export type BackupMemoryQuery = Readonly<z.infer<typeof QUERY>>;
-export type MemberBackupMemory = Readonly<z.infer<typeof MEMORY>>;
+export type BackupMemoryQuery = Readonly<z.infer<typeof QUERY_SCHEMA>>;
+export type MemberBackupMemory = Readonly<z.infer<typeof BACKUP_MEMORY_SCHEMA>>;
 
-/** Parses a query. A malformed one counts as empty, so the member remembers nothing new. */
+/** Parses a query that may ask a member to remember a backup target. A malformed query counts as empty, so the member remembers nothing new. */
 export function parseBackupMemoryQuery(json: string): BackupMemoryQuery {
-  return tryParse(QUERY, json) ?? {};
+  return tryParse(QUERY_SCHEMA, json) ?? {};
 }
 
-/** @returns `undefined` if the response is missing or malformed. */
+/** Parses the process starts and backup targets that a member reports. Returns `undefined` if the response is missing or malformed. */
 export function parseMemberBackupMemory(json: string | undefined): MemberBackupMemory | undefined {
-  return json === undefined ? undefined : tryParse(MEMORY, json);
+  return json === undefined ? undefined : tryParse(BACKUP_MEMORY_SCHEMA, json);
 }
 
 function tryParse<T>(schema: z.ZodType<T>, json: string): T | undefined {

@@ -1,66 +1,58 @@
 import type { BackupRecord } from "./manifest";
 import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
-/** The number of segments in a merged backup of each level: about a minute of writes, and then an hour. */
+/** A continuous backup's segments are merged in two levels. These are the numbers of segments per merged backup: about a minute of writes, and then an hour. */
 const SEGMENTS_PER_LEVEL = [60, 3600];
-/**
- * A backup with this many bytes of rows is not merged any further. A restore reads all of its last backup,
- * even if it needs only the first segment.
- */
-const MERGED_BYTES = 256 * 1024 * 1024;
+/** A backup with this many bytes of rows is not merged any further. The size is limited because a restore must read its final backup completely, even if it needs only the first segment. */
+const MERGED_BACKUP_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
- * Returns the next backups to merge into one, in order; none if there is nothing to do. They follow each
- * other without a hole.
+ * Returns the next consecutive backups to merge into one, or an empty list if there is nothing to merge.
  *
- * @param backups Oldest first, without covered ones. Leave out those that can't be read: no merge then goes
- *   across them.
+ * @param backups The backups, oldest first, without those that a merged backup has replaced. Leave out unreadable backups, so that no merge spans them.
  */
 export function planMerge<B extends BackupRecord>(backups: readonly B[]): readonly InStream<B>[] {
   const activeStreamId = backups.at(-1)?.stream?.id;
   for (const segmentsMin of SEGMENTS_PER_LEVEL)
-    for (const changes of groupByStream(backups).map(incrementalsOf)) {
-      const run = firstRun(changes, segmentsMin, changes[0]?.stream.id === activeStreamId);
-      if (run.length > 0) return run;
+    for (const incrementalBackups of groupByStream(backups).map(incrementalsOf)) {
+      const backupsToMerge = findFirstMergeableRun(incrementalBackups, segmentsMin, incrementalBackups[0]?.stream.id === activeStreamId);
+      if (backupsToMerge.length > 0) return backupsToMerge;
     }
   return [];
 }
 
-/** False if a backup is so large that no merge takes it. */
+/** Whether a merged backup is still small enough to be merged into a larger backup later. */
 export function willBeMergedAgain({
   stream,
   rowBytes,
 }: Pick<InStream<BackupRecord>, "stream" | "rowBytes">): boolean {
-  return stream.pieces < SEGMENTS_PER_LEVEL.at(-1)! && rowBytes < MERGED_BYTES;
+  return stream.pieces < SEGMENTS_PER_LEVEL.at(-1)! && rowBytes < MERGED_BACKUP_BYTES_MAX;
 }
 
-/**
- * Finds the first run of consecutive backups to merge. Each has fewer than `segmentsMin` segments. Together
- * they have enough, or no further backup can join the run.
- */
-function firstRun<B extends InStream<BackupRecord>>(
-  changes: readonly B[],
+/** Finds the first run of consecutive backups to merge. Each backup in the run has fewer than `segmentsMin` segments. A run is ready when it reaches that many segments or the size limit, or when no further backup can join it. */
+function findFirstMergeableRun<B extends InStream<BackupRecord>>(
+  incrementalBackups: readonly B[],
   segmentsMin: number,
-  isGrowing: boolean,
+  isStreamStillGrowing: boolean,
 ): B[] {
-  const isEnough = (segmentCount: number, bytes: number): boolean =>
-    segmentCount >= segmentsMin || bytes >= MERGED_BYTES;
+  const reachesMergeSize = (segmentCount: number, bytes: number): boolean =>
+    segmentCount >= segmentsMin || bytes >= MERGED_BACKUP_BYTES_MAX;
   let run: B[] = [];
-  let segments = 0;
-  let bytes = 0;
-  for (const backup of changes) {
-    const isLarge = isEnough(backup.stream.pieces, backup.rowBytes);
+  let runSegmentCount = 0;
+  let runBytes = 0;
+  for (const backup of incrementalBackups) {
+    const isLarge = reachesMergeSize(backup.stream.pieces, backup.rowBytes);
     if (isLarge || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)) {
       if (run.length > 1) return run;
       run = [];
-      segments = 0;
-      bytes = 0;
+      runSegmentCount = 0;
+      runBytes = 0;
     }
     if (isLarge) continue;
     run.push(backup);
-    segments += backup.stream.pieces;
-    bytes += backup.rowBytes;
-    if (isEnough(segments, bytes)) return run;
+    runSegmentCount += backup.stream.pieces;
+    runBytes += backup.rowBytes;
+    if (reachesMergeSize(runSegmentCount, runBytes)) return run;
   }
-  return !isGrowing && run.length > 1 ? run : [];
+  return !isStreamStillGrowing && run.length > 1 ? run : [];
 }

@@ -9,15 +9,11 @@ import { parseBackupId, type Manifest } from "./manifest";
 import { unusableBackupIds, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
-/**
- * The tolerance around a target time. It has an extra second, because an id gives its segment's time only to
- * the second.
- */
-const NEAR_MS = SEGMENT_MATCH_MS + 1000;
+/** The tolerance around a restore's target time. One second is added, because a backup id gives its time only to the second. */
+const TARGET_TIME_TOLERANCE_MS = SEGMENT_MATCH_MS + 1000;
 
 /**
- * Returns a predicate for the manifests whose timestamps must be loaded in full. It accepts manifests that
- * have only coarse timestamps.
+ * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also works on manifests of which only a few timestamps are loaded.
  *
  * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new
  *   plan.
@@ -29,34 +25,31 @@ export function needsTimestamps(
 ): (manifest: Manifest) => boolean {
   const { time, revision }: { time?: number; revision?: number } =
     target === "newest" ? {} : "backup" in target ? (parseBackupId(target.backup) ?? {}) : target;
-  const revisions = [
+  const neededRevisions = [
     ...[revision, revisionAtTime],
     ...plans.flatMap(({ point }) => [point.revision, point.next?.revision]),
-    // A time just after a fork means the fork's revision.
+    // A time just after a recovery, restore or rollback resolves to the last revision shared with the earlier history, so those revisions are needed too.
     ...(time === undefined ? [] : contents.histories.map(({ source }) => source?.revision)),
   ].filter((candidate) => candidate !== undefined);
-  const partial = partlyRestorableIds(contents);
-  return ({ id, kind, sinceRevision, revision: last, createdAt, marks }) => {
-    if (partial.has(id)) return true;
-    const first = Math.min(marks[0]?.revision ?? last, kind === "full" ? last : sinceRevision);
-    if (first < last && revisions.some((needed) => first <= needed && needed <= last)) return true;
-    const times = [createdAt, ...marks.map((mark) => mark.time)];
+  const partlyRestorableBackupIds = partlyRestorableIds(contents);
+  return ({ id, kind, sinceRevision, revision: lastRevision, createdAt, marks }) => {
+    if (partlyRestorableBackupIds.has(id)) return true;
+    const firstRevision = Math.min(marks[0]?.revision ?? lastRevision, kind === "full" ? lastRevision : sinceRevision);
+    if (firstRevision < lastRevision && neededRevisions.some((needed) => firstRevision <= needed && needed <= lastRevision)) return true;
+    const times = [createdAt, ...marks.map((timestamp) => timestamp.time)];
     return (
       time !== undefined &&
-      times.some((markTime) => markTime <= time + NEAR_MS) &&
-      time - NEAR_MS <= maxOf(times)
+      times.some((markTime) => markTime <= time + TARGET_TIME_TOLERANCE_MS) &&
+      time - TARGET_TIME_TOLERANCE_MS <= maxOf(times)
     );
   };
 }
 
-/**
- * Returns the ids of merged backups whose first segments have lost their full backup. Coarse timestamps don't
- * show where the restorable segments begin.
- */
+/** Returns the ids of merged backups whose first segments can't be restored, because the full backup that they were based on is gone. All timestamps of such a backup are needed to find where its restorable segments begin. */
 function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
   const unusableIds = unusableBackupIds(contents);
   const links = contents.histories
-    .flatMap(({ ownBackups: made }) => [made, made.filter(({ id }) => !unusableIds.has(id))])
+    .flatMap(({ ownBackups }) => [ownBackups, ownBackups.filter(({ id }) => !unusableIds.has(id))])
     .flatMap((backups) => [...chainLinksById(backups).values()]);
   return new Set(
     links.flatMap(({ backup, oldestBase }) =>

@@ -12,66 +12,64 @@ export type ListedTarget = Awaited<ReturnType<BackupRepository["list"]>>;
 
 /** A restore plan, with the listing and the request from which it was made. */
 export interface PlannedRestore {
-  /** The listing. Only the backups around the restore point have all their timestamps. */
+  /** The listing of the backup target. Only the backups around the restore point have all their timestamps loaded. */
   readonly contents: ListedTarget;
   readonly request: RestoreRequest;
   readonly plan: RestorePlan;
 }
 
-/** The manifest of a segment is written within this many milliseconds after its data. */
+/** A continuous backup writes a segment's manifest within this many milliseconds after the segment's data. */
 const SEGMENT_WRITE_MS = 2000;
 
 /**
  * Lists a backup target, and plans a restore from it with {@link planRestore}. Everything that reads backups
  * starts here.
  *
- * @param request If it is a function, it can choose the history after the target is listed.
+ * @param request The restore request, or a function that builds the request from the target's listing.
  * @throws The errors of `planRestore` and `BackupRepository.list`.
  */
 export async function planFromTarget(
   repository: Pick<BackupRepository, "list" | "find">,
   request: RestoreRequest | ((contents: ListedTarget) => RestoreRequest),
-  remembered: readonly RememberedBackup[] = [],
+  rememberedBackups: readonly RememberedBackup[] = [],
   clock: Clock = systemClock,
 ): Promise<PlannedRestore> {
   const idsNeedingTimestamps = new Set<string>();
-  let unfinishedBefore: readonly string[] | undefined;
+  let unfinishedIdsBeforePause: readonly string[] | undefined;
   for (;;) {
     const idsWithCoarseTimestamps = new Set<string>();
-    const listed = await repository.list(({ id }, count) => {
+    const listing = await repository.list(({ id }, count) => {
       if (count > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id)) idsWithCoarseTimestamps.add(id);
       return !idsWithCoarseTimestamps.has(id);
     });
-    const unfinished = listed.unfinished.filter((id) => unfinishedBefore?.includes(id) ?? true);
-    const contents = { ...listed, unfinished };
+    const unfinishedIds = listing.unfinished.filter((id) => unfinishedIdsBeforePause?.includes(id) ?? true);
+    const contents = { ...listing, unfinished: unfinishedIds };
     const resolvedRequest = typeof request === "function" ? request(contents) : request;
-    const planOrError = await planWithTimestamps(contents, resolvedRequest, remembered, async (needed) => {
-      const lacking = needed.filter(({ id }) => idsWithCoarseTimestamps.delete(id));
-      for (const { id } of lacking) idsNeedingTimestamps.add(id);
-      return lacking.length === 0 ? "none" : await loadTimestamps(repository, lacking);
+    const planOrError = await planWithTimestamps(contents, resolvedRequest, rememberedBackups, async (neededManifests) => {
+      const manifestsLackingTimestamps = neededManifests.filter(({ id }) => idsWithCoarseTimestamps.delete(id));
+      for (const { id } of manifestsLackingTimestamps) idsNeedingTimestamps.add(id);
+      return manifestsLackingTimestamps.length === 0 ? "none" : await loadTimestamps(repository, manifestsLackingTimestamps);
     });
     if (planOrError === undefined) continue;
     if (!(planOrError instanceof Error)) return { contents, request: resolvedRequest, plan: planOrError };
     const mayBeTransient =
       planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
-    if (!mayBeTransient || unfinishedBefore !== undefined) throw planOrError;
-    // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer
-    // than this request, and are ignored.
-    unfinishedBefore = unfinished;
+    if (!mayBeTransient || unfinishedIdsBeforePause !== undefined) throw planOrError;
+    // A backup without a manifest may be a segment that a running agent is still writing, so wait and list again. Segments that the agent begins during the pause are newer than this request, and are ignored.
+    unfinishedIdsBeforePause = unfinishedIds;
     await pause(SEGMENT_WRITE_MS, clock);
   }
 }
 
 /**
- * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same
- * state.
+ * Calls `work` with the restore plan. If `work` finds a corrupt or unreadable backup, the restore is planned again without that backup, and `work` is retried.
  *
  * @param onProblem Called for each such backup.
- * @throws As `planRestore` does, if no others lead there.
+ * @throws The errors of `planRestore`, if no other backups lead to the same state.
  */
 export async function readWithFallback<T>(
-  { contents, request: wish, plan }: PlannedRestore,
-  remembered: readonly RememberedBackup[] | undefined,
+  { contents, request, plan }: PlannedRestore,
+  rememberedBackups: readonly RememberedBackup[] | undefined,
   work: (plan: RestorePlan) => Promise<T>,
   onProblem: (problem: RepositoryProblem) => void,
 ): Promise<T> {
@@ -86,40 +84,37 @@ export async function readWithFallback<T>(
     const updatedContents = { ...contents, problems: [...contents.problems, problem] };
     const replanned = {
       contents: updatedContents,
-      request: wish,
-      plan: planRestore(updatedContents, wish, remembered),
+      request,
+      plan: planRestore(updatedContents, request, rememberedBackups),
     };
-    return await readWithFallback(replanned, remembered, work, onProblem);
+    return await readWithFallback(replanned, rememberedBackups, work, onProblem);
   }
 }
 
 type TimestampLoadResult = "none" | "added" | "failed";
 
 /**
- * Plans a restore, and plans again while the result lies among backups whose timestamps aren't fully loaded.
+ * Plans a restore. As long as the plan depends on backups whose timestamps aren't fully loaded, loads these timestamps and plans again.
  *
  * @returns `undefined` if the listing is out of date.
  */
 async function planWithTimestamps(
   contents: ListedTarget,
   request: RestoreRequest,
-  remembered: readonly RememberedBackup[],
-  loadMissing: (needed: readonly Manifest[]) => Promise<TimestampLoadResult>,
+  rememberedBackups: readonly RememberedBackup[],
+  loadMissingTimestamps: (needed: readonly Manifest[]) => Promise<TimestampLoadResult>,
 ): Promise<RestorePlan | Error | undefined> {
   for (;;) {
-    const planOrError = await Promise.try(planRestore, contents, request, remembered).catch(asError);
+    const planOrError = await Promise.try(planRestore, contents, request, rememberedBackups).catch(asError);
     let plans: readonly RestorePlan[] = [];
     if (planOrError instanceof PointUnavailableError) plans = planOrError.alternatives;
     else if (!(planOrError instanceof Error)) plans = [planOrError];
-    const added = await loadMissing(contents.manifests.filter(needsTimestamps(request, contents, plans)));
-    if (added !== "added") return added === "none" ? planOrError : undefined;
+    const loadResult = await loadMissingTimestamps(contents.manifests.filter(needsTimestamps(request, contents, plans)));
+    if (loadResult !== "added") return loadResult === "none" ? planOrError : undefined;
   }
 }
 
-/**
- * Loads all timestamps of these manifests. It changes them in place, because the histories refer to them.
- * After a failure, a new listing shows what happened to the backup.
- */
+/** Loads all timestamps of these manifests. The manifests are changed in place, because the histories refer to the same objects. Errors are not thrown: after a failure the caller lists the target again, which shows what happened to the backup. */
 function loadTimestamps(
   repository: Pick<BackupRepository, "find">,
   manifests: readonly Manifest[],

@@ -23,32 +23,29 @@ interface AgentTargetStatus {
 }
 
 /**
- * Returns the last backups at an address, according to the agent's status and a member's records.
+ * Returns the last backups that are known to have been written to the target at `address`, according to the agent's status and a member's records.
  *
- * @param recorded The backups that a member has recorded.
+ * @param recordedBackups The backups that a member has recorded.
  */
 export function rememberedBackupsAt(
   address: string,
-  recorded: readonly RecordedBackup[],
+  recordedBackups: readonly RecordedBackup[],
   status: AgentTargetStatus | undefined,
   cluster?: string,
 ): RememberedBackup[] {
-  const last = status?.targetAddress === address ? status.last : undefined;
-  const fromAgent = last && {
+  const lastBackup = status?.targetAddress === address ? status.last : undefined;
+  const backupReportedByAgent = lastBackup && {
     agent: status!.active.name,
     cluster,
     history: status!.histories?.own,
-    revision: last.revision,
-    createdAt: last.createdAt,
+    revision: lastBackup.revision,
+    createdAt: lastBackup.createdAt,
   };
-  const fromMember = recorded.filter(({ target }) => target === address);
-  return [...(fromAgent ? [fromAgent] : []), ...fromMember.flatMap(toRememberedBackups)];
+  const backupsRecordedByMember = recordedBackups.filter(({ target }) => target === address);
+  return [...(backupReportedByAgent ? [backupReportedByAgent] : []), ...backupsRecordedByMember.flatMap(toRememberedBackups)];
 }
 
-/**
- * Converts a member's record of its last backup. The first result has no history, and so applies to whichever
- * history a command reads, because the target may lack the recorded history altogether.
- */
+/** Converts a member's record of its last backup into up to two remembered backups. The first has no history id, so it applies to whichever history a command reads. That is needed because the target may lack the recorded history altogether. */
 export function toRememberedBackups({
   agent,
   cluster,

@@ -8,13 +8,10 @@ import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/**
- * After a copy has run this long, its source is assumed to be gone. A source that is still running makes a
- * backup within minutes of seeing its copy. This time also allows for an outage of its agent.
- */
+/** A cluster that was restored or started from an old disk is a copy, and the original cluster may still be running. After the copy has run this long, the original is assumed to be gone. A running original makes a backup within minutes of seeing the copy's backups. The rest of the time allows for an outage of the original's agent. */
 const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
-/** What is known about a target. */
+/** The backups that a listing has found in a backup target. */
 export interface TargetContents<B extends BackupRecord> {
   /** The histories of all backups whose manifests could be read. */
   readonly histories: readonly History<B>[];
@@ -32,8 +29,7 @@ export function unusableBackupIds({ problems }: Pick<TargetContents<BackupRecord
 }
 
 /**
- * Returns the backups of a history that its retention policy drops, oldest first. Remove them in the opposite
- * order.
+ * Returns the backups of a history that the retention policy drops, oldest first. The caller must remove them newest first, so that no backup loses its parent.
  *
  * @param now Milliseconds since 1970.
  */
@@ -44,11 +40,10 @@ export function planExpiry<B extends BackupRecord>(
   now: number,
 ): B[] {
   const unusableIds = unusableBackupIds(contents);
-  const usable = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
-  // An unusable backup must not make a usable one expire. But it may become usable again, for example from an
-  // archive storage class, so it still counts for the policy.
-  const kept = new Set(planRetention(usable, policy, now).keep.map(({ backup }) => backup));
-  const expired = planRetention(ownHistory.backups, policy, now).drop.filter((backup) => !kept.has(backup));
+  const usableBackups = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
+  // An unusable backup must not cause a usable backup to expire. But an unusable backup may become usable again, for example when it returns from an archive storage class. So a backup expires only if the policy drops it both with and without the unusable backups.
+  const retainedBackups = new Set(planRetention(usableBackups, policy, now).keep.map(({ backup }) => backup));
+  const expired = planRetention(ownHistory.backups, policy, now).drop.filter((backup) => !retainedBackups.has(backup));
   const isProtected = protectionPredicate(contents, ownHistory, unusableIds);
   return withoutNeededParents(contents, new Set(expired.filter((backup) => !isProtected(backup))));
 }
@@ -61,10 +56,10 @@ export function planDiscard<B extends BackupRecord>(
   contents: TargetContents<B>,
   discarded: readonly History<B>[],
 ): B[] {
-  const staying = contents.histories.filter((history) => !discarded.includes(history));
-  const kept = new Set(staying.flatMap(({ backups }) => backups));
+  const remainingHistories = contents.histories.filter((history) => !discarded.includes(history));
+  const backupsOfRemainingHistories = new Set(remainingHistories.flatMap(({ backups }) => backups));
   const candidates = discarded.flatMap((history) => history.ownBackups);
-  return withoutNeededParents(contents, new Set(candidates.filter((backup) => !kept.has(backup))));
+  return withoutNeededParents(contents, new Set(candidates.filter((backup) => !backupsOfRemainingHistories.has(backup))));
 }
 
 /** Returns a predicate for the backups that must stay even though the retention policy drops them. */
@@ -73,57 +68,52 @@ function protectionPredicate<B extends BackupRecord>(
   ownHistory: History<B>,
   unusableIds: ReadonlySet<string>,
 ): (backup: B) => boolean {
-  // A cluster that may still run has a policy of its own for what it shares with this one.
-  const possiblyRunning = histories.filter((history) => history !== ownHistory && !history.isReplaced);
-  const protectedBackups = new Set(possiblyRunning.flatMap(({ backups }) => backups));
-  // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run,
-  // and just have made no backup yet.
+  // Backups shared with another cluster that may still be running are protected, because that cluster has its own retention policy.
+  const possiblyRunningHistories = histories.filter((history) => history !== ownHistory && !history.isReplaced);
+  const protectedBackups = new Set(possiblyRunningHistories.flatMap(({ backups }) => backups));
+  // Walk through the clusters that this cluster began from. Only a recovery proves that the earlier cluster is gone. After a restore or a start from an old disk, the earlier cluster may still be running, and just have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
-    const { lineage, ownBackups: made } = current.source.history;
+    const { lineage, ownBackups: sourceBackups } = current.source.history;
     const isSourceGone =
       supersedes(current.lineage, lineage) ||
       lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
     if (!isSourceGone || ownHistory.ownBackups.length === 0)
       for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
-    // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after
-    // each removal.
-    for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
+    // Protect the backups that the earlier cluster made after it was replaced. If that cluster still runs idle, it would back up the same state again after each removal.
+    for (const backup of sourceBackups) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
     if (supersedes(current.lineage, lineage)) continue;
-    const last = [...chainLinksById(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
-    if (last !== undefined) protectedBackups.add(last.backup);
+    const lastRestorableLink = [...chainLinksById(sourceBackups.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
+    if (lastRestorableLink !== undefined) protectedBackups.add(lastRestorableLink.backup);
   }
-  const unreadable = problems.filter(
+  const unreadableBackups = problems.filter(
     ({ error, manifest }) => error.code === "backup-unreadable" && !manifest,
   );
-  const links = unreadable.length === 0 ? undefined : chainLinksById(ownHistory.backups);
+  const links = unreadableBackups.length === 0 ? undefined : chainLinksById(ownHistory.backups);
   const isClusterIdShared = ({ clusterId }: B): boolean =>
     new Set(histories.flatMap(({ lineage }) => (lineage.clusterId === clusterId ? [lineage.mark] : [])))
       .size > 1;
   return (backup) =>
     protectedBackups.has(backup) ||
-    // What seems to be a gap in its chain may be a backup that this process can't read.
+    // What seems to be a gap in this backup's chain may be a backup that this process can't read.
     links?.has(backup.id) === false ||
-    // Its lineage is unknown, so it may be another cluster's.
-    unreadable.some(({ id }) => id === backup.id) ||
+    // The cluster identity of this backup is unknown, so the backup may belong to another cluster.
+    unreadableBackups.some(({ id }) => id === backup.id) ||
     ((backup.lineage ?? backup.label)?.mark === undefined && isClusterIdShared(backup));
 }
 
-/**
- * Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable
- * backups are counted.
- */
-function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
-  const all = contents.histories.flatMap(({ ownBackups: made }) => made);
+/** Returns the removal candidates, except those that the chain of a remaining backup needs. Chains are computed both with and without the unusable backups. */
+function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, removalCandidates: Set<B>): B[] {
+  const allBackups = contents.histories.flatMap(({ ownBackups }) => ownBackups);
   const unusableIds = unusableBackupIds(contents);
-  const staying = all.filter((backup) => !unwanted.has(backup));
-  for (const links of [chainLinksById(all), chainLinksById(all.filter(({ id }) => !unusableIds.has(id)))]) {
-    const seen = new Set<B>();
-    for (const { id } of staying)
-      for (let link = links.get(id); link !== undefined && !seen.has(link.backup); link = link.previous) {
-        seen.add(link.backup);
-        unwanted.delete(link.backup);
+  const remainingBackups = allBackups.filter((backup) => !removalCandidates.has(backup));
+  for (const links of [chainLinksById(allBackups), chainLinksById(allBackups.filter(({ id }) => !unusableIds.has(id)))]) {
+    const visitedBackups = new Set<B>();
+    for (const { id } of remainingBackups)
+      for (let link = links.get(id); link !== undefined && !visitedBackups.has(link.backup); link = link.previous) {
+        visitedBackups.add(link.backup);
+        removalCandidates.delete(link.backup);
       }
   }
-  return [...unwanted];
+  return [...removalCandidates];
 }

@@ -31,21 +31,19 @@ import {
 
 export interface RestoreRequest {
   readonly target: RestoreTarget | { readonly backup: string };
-  /** The id of a history. Only this history and its predecessors are then read. */
+  /** The id of a backup history. If set, only this history and the histories that it replaced are read. */
   readonly history?: string | undefined;
-  /**
-   * The revision that the running cluster knows for the target time. It is used if the backups can't tell.
-   */
+  /** The revision that the running cluster reports for the target time. The planner uses it if the backups can't determine the revision. */
   readonly revisionAtTime?: number | undefined;
 }
 
 export interface RestorePlan {
   readonly point: RestorePoint;
-  /** The history that has made the last backup of `point`. */
+  /** The history to which the final backup of the restore point belongs. */
   readonly history: History<Manifest>;
 }
 
-/** Several histories fit, and only an operator can choose. */
+/** Several backup histories match the restore request, and only an operator can choose between them. */
 export class HistoryChoiceError extends NoSuchBackupError {
   override readonly name = "HistoryChoiceError";
 
@@ -57,7 +55,7 @@ export class HistoryChoiceError extends NoSuchBackupError {
   }
 }
 
-/** The requested state can't be restored, or the backups can't tell which one it is. */
+/** The requested state can't be restored, or the backups don't determine which state is meant. */
 export class PointUnavailableError extends NoSuchBackupError {
   override readonly name = "PointUnavailableError";
 
@@ -74,52 +72,52 @@ export class PointUnavailableError extends NoSuchBackupError {
 /**
  * Plans a restore, without any I/O.
  *
- * @param remembered What agents and members know of the backups of this cluster.
- * @throws {NoSuchBackupError} Also as one of the two classes above.
- * @throws The problem of a backup that `request` names.
+ * @param rememberedBackups The last backups of this cluster that agents and members know of.
+ * @throws {NoSuchBackupError} No backups fit. It may be a `HistoryChoiceError` or a `PointUnavailableError`.
+ * @throws The error of the backup that `request` names, if that backup is unusable.
  */
 export function planRestore(
   contents: TargetEvidence,
   request: RestoreRequest,
-  remembered: readonly RememberedBackup[] = [],
+  rememberedBackups: readonly RememberedBackup[] = [],
 ): RestorePlan {
   const { histories, problems } = contents;
   const { target } = request;
-  const head = request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
-  const isNamed = typeof target === "object" && "backup" in target;
+  const selectedHistory = request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
+  const isBackupNamed = typeof target === "object" && "backup" in target;
   const isListed = (id: string): boolean =>
-    histories.some(({ ownBackups: made }) => made.some((backup) => backup.id === id));
-  const namedProblem = isNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
-  if (namedProblem !== undefined) throw namedProblem.error;
-  const isChosen = request.history !== undefined;
-  const missingBackup = findMissingBackup(contents, remembered, isChosen ? head : undefined);
+    histories.some(({ ownBackups }) => ownBackups.some((backup) => backup.id === id));
+  const problemOfNamedBackup = isBackupNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
+  if (problemOfNamedBackup !== undefined) throw problemOfNamedBackup.error;
+  const isHistoryExplicit = request.history !== undefined;
+  const missingBackup = findMissingBackup(contents, rememberedBackups, isHistoryExplicit ? selectedHistory : undefined);
   const needsKey = problems.some(({ error }) => error.code === "backup-key");
-  const withHints = (why: string): string =>
+  const appendHints = (why: string): string =>
     [why, missingBackup?.why ?? [], needsKey ? "Some backups need another key" : []].flat().join(". ");
-  if (head === undefined)
+  if (selectedHistory === undefined)
     throw new NoSuchBackupError(
-      withHints(isNamed ? `There is no backup ${target.backup}` : "There are no backups"),
+      appendHints(isBackupNamed ? `There is no backup ${target.backup}` : "There are no backups"),
     );
   const candidates = histories
-    .filter((history) => !isChosen || history === head || head.predecessors.has(history))
-    .toSorted((a, b) => Number(a === head) - Number(b === head))
+    .filter((history) => !isHistoryExplicit || history === selectedHistory || selectedHistory.predecessors.has(history))
+    .toSorted((a, b) => Number(a === selectedHistory) - Number(b === selectedHistory))
     .reverse();
-  if (isNamed) return avoidUnusableBackups(contents, planNamedBackup(candidates, target.backup));
-  if (target === "newest") return planNewest(contents, candidates, isChosen, remembered);
+  if (isBackupNamed) return avoidUnusableBackups(contents, planNamedBackup(candidates, target.backup));
+  if (target === "newest") return planNewest(contents, candidates, isHistoryExplicit, rememberedBackups);
   try {
-    return planPast(contents, candidates, isChosen, target);
+    return planPointInTimeRestore(contents, candidates, isHistoryExplicit, target);
   } catch (error) {
     if (!(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
     if (request.revisionAtTime !== undefined)
       return planRestore(
         contents,
         { history: request.history, target: { revision: request.revisionAtTime } },
-        remembered,
+        rememberedBackups,
       );
     const alternatives =
-      error instanceof PointUnavailableError ? error.alternatives : nearestTo(contents, candidates, target);
+      error instanceof PointUnavailableError ? error.alternatives : findNearestRestorablePlans(contents, candidates, target);
     throw new PointUnavailableError(
-      withHints(error.message),
+      appendHints(error.message),
       alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidates, Infinity),
     );
   }
@@ -128,52 +126,52 @@ export function planRestore(
 /**
  * Plans a restore of the newest state.
  *
- * @param scope The histories to consider, the preferred one first. The functions below take the same.
+ * @param candidateHistories The histories to consider, the preferred history first.
  */
 function planNewest(
   contents: TargetEvidence,
-  scope: readonly History<Manifest>[],
-  isChosen: boolean,
-  remembered: readonly RememberedBackup[],
+  candidateHistories: readonly History<Manifest>[],
+  isHistoryExplicit: boolean,
+  rememberedBackups: readonly RememberedBackup[],
 ): RestorePlan {
   const { histories } = contents;
-  const head = scope[0]!;
-  if (!isChosen) refuseConcurrentHistories(head, histories);
-  if (!isChosen && unrelatedHistories(head, histories).length > 0)
+  const selectedHistory = candidateHistories[0]!;
+  if (!isHistoryExplicit) refuseConcurrentHistories(selectedHistory, histories);
+  if (!isHistoryExplicit && unrelatedHistories(selectedHistory, histories).length > 0)
     throw new HistoryChoiceError(
       "Unrelated clusters of this name have made backups. The newest may have begun on an emptied disk",
       histories,
     );
-  if (chainLinksById(head.backups).size === 0) {
+  if (chainLinksById(selectedHistory.backups).size === 0) {
     const why =
-      scope.length === 1
+      candidateHistories.length === 1
         ? "There is no full backup"
-        : `The newest history, ${head.id}, has no complete full backup`;
-    throw new PointUnavailableError(why, planNewestUsable(contents, scope, Infinity));
+        : `The newest history, ${selectedHistory.id}, has no complete full backup`;
+    throw new PointUnavailableError(why, planNewestUsable(contents, candidateHistories, Infinity));
   }
-  const point = chainTo(head.backups, "newest");
+  const point = chainTo(selectedHistory.backups, "newest");
   const plan = avoidUnusableBackups(contents, { point, history: historyOfPoint(histories, point) });
-  const doubt = findEvidenceOfLaterState(contents, { head, point, isChosen }, remembered);
+  const doubt = findEvidenceOfLaterState(contents, { head: selectedHistory, point, isChosen: isHistoryExplicit }, rememberedBackups);
   if (doubt !== undefined) throw new PointUnavailableError(doubt.why, [plan], doubt);
   return plan;
 }
 
-function planPast(
+function planPointInTimeRestore(
   contents: TargetEvidence,
-  scope: readonly History<Manifest>[],
-  isChosen: boolean,
+  candidateHistories: readonly History<Manifest>[],
+  isHistoryExplicit: boolean,
   target: Exclude<RestoreTarget, "newest">,
 ): RestorePlan {
   const { histories } = contents;
-  const head = scope[0]!;
-  if (!isChosen) refuseConcurrentHistories(head, histories);
-  const activeHistory = "time" in target ? historyAt(scope, target.time) : head;
-  const point = "time" in target ? pointAt(activeHistory, target) : pointOfRevision(contents, scope, target);
+  const selectedHistory = candidateHistories[0]!;
+  if (!isHistoryExplicit) refuseConcurrentHistories(selectedHistory, histories);
+  const activeHistory = "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : selectedHistory;
+  const point = "time" in target ? findRestorePointForTime(activeHistory, target) : findRestorePointForRevision(contents, candidateHistories, target);
   const history = historyOfPoint(histories, point);
-  if (!isChosen && !head.predecessors.has(history)) refuseConcurrentHistories(history, histories);
+  if (!isHistoryExplicit && !selectedHistory.predecessors.has(history)) refuseConcurrentHistories(history, histories);
   if ("revision" in target) {
-    const others = isChosen ? [] : unrelatedHistories(history, histories);
-    if (others.some((other) => mayDifferAt(other, history, target.revision)))
+    const unrelatedOtherHistories = isHistoryExplicit ? [] : unrelatedHistories(history, histories);
+    if (unrelatedOtherHistories.some((other) => mayDifferAt(other, history, target.revision)))
       throw new HistoryChoiceError(
         `Unrelated clusters of this name have had a revision ${target.revision}`,
         histories,
@@ -181,54 +179,51 @@ function planPast(
     return avoidUnusableBackups(contents, { point, history }, true);
   }
   const plan = avoidUnusableBackups(contents, { point, history });
-  const why = explainTimeAmbiguity(history.ownBackups, point, target.time);
-  if (why === undefined) return plan;
+  const ambiguityReason = explainTimeAmbiguity(history.ownBackups, point, target.time);
+  if (ambiguityReason === undefined) return plan;
   const { next } = point;
-  const later = next && unlessMissing(() => planPast(contents, [history], true, { revision: next.revision }));
+  const planForNextRevision = next && undefinedIfNoSuchBackup(() => planPointInTimeRestore(contents, [history], true, { revision: next.revision }));
   throw new PointUnavailableError(
-    why,
-    later === undefined || later.point.revision === point.revision ? [plan] : [plan, later],
+    ambiguityReason,
+    planForNextRevision === undefined || planForNextRevision.point.revision === point.revision ? [plan] : [plan, planForNextRevision],
   );
 }
 
 function refuseConcurrentHistories(
-  { concurrentHistories: rivals }: History<Manifest>,
+  { concurrentHistories }: History<Manifest>,
   histories: readonly History<Manifest>[],
 ): void {
-  if (rivals.length > 0)
+  if (concurrentHistories.length > 0)
     throw new HistoryChoiceError(
       "Several clusters of this name have made backups at the same time",
       histories,
     );
 }
 
-/**
- * Whether `other` may have had other data at a revision of `history`. Two copies of one cluster share what
- * they both inherit.
- */
+/** Whether the history `other` may have had different data than `history` at this revision. Two copies of one cluster have the same data up to the last backup that both inherit. */
 function mayDifferAt(other: History<Manifest>, history: History<Manifest>, revision: number): boolean {
-  const reached = other.ownBackups.at(-1)?.revision ?? 0;
+  const lastRevisionOfOther = other.ownBackups.at(-1)?.revision ?? 0;
   return (
-    revision <= reached &&
+    revision <= lastRevisionOfOther &&
     !history.backups.some((backup) => backup.revision >= revision && other.backups.includes(backup))
   );
 }
 
 /** Returns the last state that can be restored before the target, and the first one after it. */
-function nearestTo(
+function findNearestRestorablePlans(
   contents: TargetEvidence,
-  scope: readonly History<Manifest>[],
+  candidateHistories: readonly History<Manifest>[],
   target: Exclude<RestoreTarget, "newest">,
 ): RestorePlan[] {
   const unusableIds = unusableBackupIds(contents);
-  const { backups } = "time" in target ? historyAt(scope, target.time) : scope[0]!;
-  const usable = backups.filter(({ id }) => !unusableIds.has(id));
-  const ends = restorableEnds(usable);
+  const { backups } = "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : candidateHistories[0]!;
+  const usableBackups = backups.filter(({ id }) => !unusableIds.has(id));
+  const ends = restorableEnds(usableBackups);
   const isAfter = (end: (typeof ends)[number]): boolean =>
     "time" in target ? end.time > target.time : end.revision > target.revision;
   return [ends.findLast((end) => !isAfter(end)), ends.find(isAfter)].flatMap((end) => {
     if (end === undefined) return [];
-    const point = { ...chainToEnd(usable, end, end.revision), time: end.time, next: undefined };
+    const point = { ...chainToEnd(usableBackups, end, end.revision), time: end.time, next: undefined };
     return { point, history: historyOfPoint(contents.histories, point) };
   });
 }
@@ -240,73 +235,67 @@ export function findHistory(histories: readonly History<Manifest>[], id: string)
   return match;
 }
 
-/**
- * Returns a cluster's current history: its last branch. `undefined` if it has no backups, or if concurrent
- * histories share its identity.
- */
+/** Returns a cluster's current backup history, which is the history since its last rollback. Returns `undefined` if the cluster has no backups, or if several histories with its identity ran at the same time. */
 export function historyOfCluster(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity,
 ): History<Manifest> | undefined {
-  const own = histories.filter(({ lineage }) => isSameCluster(lineage, cluster));
-  return own.at(-1)?.concurrentHistories.some((concurrent) => own.includes(concurrent)) === true
+  const clusterHistories = histories.filter(({ lineage }) => isSameCluster(lineage, cluster));
+  return clusterHistories.at(-1)?.concurrentHistories.some((concurrent) => clusterHistories.includes(concurrent)) === true
     ? undefined
-    : own.at(-1);
+    : clusterHistories.at(-1);
 }
 
-/**
- * Returns the origin that the restored cluster must record, so that its own backups continue this history.
- */
+/** Returns the origin that a restored cluster must record: the cluster and the state from which it was restored. With the origin, the new cluster's backups continue the restored history. */
 export function originOf({ history: { lineage, branch }, point: { index, revision } }: RestorePlan): Origin {
   return { clusterId: lineage.clusterId, mark: lineage.mark, rollbacks: branch.rollbacks, index, revision };
 }
 
-function planNamedBackup(scope: readonly History<Manifest>[], id: string): RestorePlan {
-  const exact = scope.filter(({ ownBackups: made }) => made.some((backup) => backup.id === id));
-  const plans = (exact.length > 0 ? exact : scope).flatMap((history) => {
-    const chain = findChain(exact.length > 0 ? chainCandidates(scope) : history.ownBackups, id);
+function planNamedBackup(candidateHistories: readonly History<Manifest>[], id: string): RestorePlan {
+  const historiesListingBackup = candidateHistories.filter(({ ownBackups }) => ownBackups.some((backup) => backup.id === id));
+  const plans = (historiesListingBackup.length > 0 ? historiesListingBackup : candidateHistories).flatMap((history) => {
+    const chain = findChain(historiesListingBackup.length > 0 ? chainCandidates(candidateHistories) : history.ownBackups, id);
     return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
   });
-  // The id of a merged segment is matched only by its time and its revision, which another cluster may have
-  // too.
-  const best = plans.find(({ point }) => point.id === id) ?? plans[0];
-  if (best === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
-  if (best.point.id === id || plans.length === 1) return best;
-  const fitting = plans.map(({ history }) => history).reverse();
-  throw new HistoryChoiceError(`Backup ${id} was merged, and fits several histories`, fitting);
+  // A segment that has been merged is matched only by the time and revision in its id. A backup of another cluster may have the same time and revision.
+  const bestPlan = plans.find(({ point }) => point.id === id) ?? plans[0];
+  if (bestPlan === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
+  if (bestPlan.point.id === id || plans.length === 1) return bestPlan;
+  const matchingHistories = plans.map(({ history }) => history).reverse();
+  throw new HistoryChoiceError(`Backup ${id} was merged, and fits several histories`, matchingHistories);
 }
 
-function historyAt(scope: readonly History<Manifest>[], time: number): History<Manifest> {
-  return scope.find((history) => startTimeOf(history) <= time) ?? scope.at(-1)!;
+function findHistoryActiveAt(candidateHistories: readonly History<Manifest>[], time: number): History<Manifest> {
+  return candidateHistories.find((history) => startTimeOf(history) <= time) ?? candidateHistories.at(-1)!;
 }
 
-function pointOfRevision(
+function findRestorePointForRevision(
   contents: TargetEvidence,
-  scope: readonly History<Manifest>[],
+  candidateHistories: readonly History<Manifest>[],
   target: { readonly revision: number },
 ): RestorePoint {
-  const head = scope[0]!;
-  let refusal: NoSuchBackupError | undefined;
-  for (const { backups } of scope) {
+  const selectedHistory = candidateHistories[0]!;
+  let firstError: NoSuchBackupError | undefined;
+  for (const { backups } of candidateHistories) {
     try {
       const point = chainTo(backups, target);
       if (
-        refusal === undefined ||
-        !mayHaveReusedRevision(head, historyOfPoint(contents.histories, point), target.revision)
+        firstError === undefined ||
+        !mayHaveReusedRevision(selectedHistory, historyOfPoint(contents.histories, point), target.revision)
       )
         return point;
     } catch (error) {
       if (!(error instanceof NoSuchBackupError)) throw error;
-      refusal ??= error;
+      firstError ??= error;
     }
   }
-  throw refusal!;
+  throw firstError!;
 }
 
-/** Whether `head` may have had other data at this revision than its predecessor `other`. */
-function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>, revision: number): boolean {
-  if (!head.predecessors.has(other) || revision > (head.backups.at(-1)?.revision ?? 0)) return false;
-  let current = head;
+/** Whether the selected history may have reused this revision number for different data than the history `other`, which it replaced. */
+function mayHaveReusedRevision(selectedHistory: History<Manifest>, other: History<Manifest>, revision: number): boolean {
+  if (!selectedHistory.predecessors.has(other) || revision > (selectedHistory.backups.at(-1)?.revision ?? 0)) return false;
+  let current = selectedHistory;
   for (
     ;
     current.source !== undefined && revision <= current.source.revision;
@@ -315,42 +304,37 @@ function mayHaveReusedRevision(head: History<Manifest>, other: History<Manifest>
     if (current.source.history === other) return false;
   if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage))
     return false;
-  // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any
-  // of them.
-  const replaced = findAncestor(current.lineage, other.lineage);
-  return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
+  // A recovered cluster skips the revision numbers that it has lost, and continues at `nextRevision`. If that field is missing, the cluster isn't known to have reused any revision.
+  const replacedAncestor = findAncestor(current.lineage, other.lineage);
+  return replacedAncestor === undefined || revision >= (replacedAncestor.nextRevision ?? Infinity);
 }
 
-/** The earliest time at which a history is known to have run. */
-function startTimeOf({ branch, ownBackups: made, lineage }: History<Manifest>): number {
-  const [source] = branch.rollbacks === 0 ? lineage.ancestors : [];
-  const orderedAt = source?.fork === undefined ? undefined : source.replacedAt;
-  return Math.min(branch.since, made[0]?.marks[0]?.time ?? Infinity, orderedAt ?? Infinity);
+/** Returns the earliest time at which a history's cluster is known to have been running. */
+function startTimeOf({ branch, ownBackups, lineage }: History<Manifest>): number {
+  const [replacedCluster] = branch.rollbacks === 0 ? lineage.ancestors : [];
+  const recoveryTime = replacedCluster?.fork === undefined ? undefined : replacedCluster.replacedAt;
+  return Math.min(branch.since, ownBackups[0]?.marks[0]?.time ?? Infinity, recoveryTime ?? Infinity);
 }
 
-/**
- * Finds the restore point for a time. Before its first timestamp, a history had the data of its fork, without
- * the later writes of its source.
- */
-function pointAt(
-  { ownBackups: made, source }: History<Manifest>,
+/** Finds the restore point for a time. If the time lies before the history's first timestamp, the point comes from the history that it began from. The point is then capped at the last revision that both share, because the earlier cluster's later writes never reached this cluster. */
+function findRestorePointForTime(
+  { ownBackups, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
 ): RestorePoint {
-  if (source === undefined || timelineOf(made).at(target.time) !== undefined) return chainTo(made, target);
-  const point = pointAt(source.history, target);
+  if (source === undefined || timelineOf(ownBackups).at(target.time) !== undefined) return chainTo(ownBackups, target);
+  const point = findRestorePointForTime(source.history, target);
   if (point.revision <= source.revision) return point;
   return chainTo(source.history.backups, { revision: source.revision });
 }
 
 function historyOfPoint(histories: readonly History<Manifest>[], { chain }: RestorePoint): History<Manifest> {
-  return histories.find(({ ownBackups: made }) => made.includes(chain.at(-1)!))!;
+  return histories.find(({ ownBackups }) => ownBackups.includes(chain.at(-1)!))!;
 }
 
 /**
- * Replaces the plan's chain if it has an unusable backup and another chain leads to the same state. The id
- * stays the same, because members that are restored on other machines must agree on it.
+ * If the plan's chain has an unusable backup, replaces the chain with another chain that leads to the same state. The restore point's id stays the same, because members that are restored on other machines must agree on that id.
  *
- * @param isByRevision A later backup may give the keys of that revision.
+ * @param isByRevision True if a revision was requested. A later backup that contains the revision is then acceptable too.
  */
 function avoidUnusableBackups(
   contents: TargetEvidence,
@@ -359,34 +343,34 @@ function avoidUnusableBackups(
 ): RestorePlan {
   const { point, history } = plan;
   const unusableIds = unusableBackupIds(contents);
-  const bad = point.chain.find(({ id }) => unusableIds.has(id));
-  if (bad === undefined) return plan;
-  const usable = history.ownBackups.filter(({ id }) => !unusableIds.has(id));
-  const restorable = chainLinksById(usable);
+  const unusableBackup = point.chain.find(({ id }) => unusableIds.has(id));
+  if (unusableBackup === undefined) return plan;
+  const usableBackups = history.ownBackups.filter(({ id }) => !unusableIds.has(id));
+  const restorableLinks = chainLinksById(usableBackups);
   const strategies = [
-    () => findChain(usable, point.id),
-    () => chainTo(usable, { revision: point.revision }),
+    () => findChain(usableBackups, point.id),
+    () => chainTo(usableBackups, { revision: point.revision }),
     () =>
       findChain(
-        usable,
-        usable.findLast((backup) => backup.appliedIndex === point.index && restorable.has(backup.id))?.id ??
+        usableBackups,
+        usableBackups.findLast((backup) => backup.appliedIndex === point.index && restorableLinks.has(backup.id))?.id ??
           "",
       ),
   ];
   for (const attempt of strategies) {
-    const other = unlessMissing(attempt);
-    if (other?.index === point.index) return { history, point: { ...point, chain: other.chain } };
+    const alternativeChain = undefinedIfNoSuchBackup(attempt);
+    if (alternativeChain?.index === point.index) return { history, point: { ...point, chain: alternativeChain.chain } };
   }
-  const later = isByRevision && unlessMissing(() => chainTo(usable, { revision: point.revision }));
-  if (later) return { history, point: later };
-  const scope = [history, ...contents.histories.toReversed()];
+  const pointFromLaterBackup = isByRevision && undefinedIfNoSuchBackup(() => chainTo(usableBackups, { revision: point.revision }));
+  if (pointFromLaterBackup) return { history, point: pointFromLaterBackup };
+  const candidateHistories = [history, ...contents.histories.toReversed()];
   throw new PointUnavailableError(
-    `Revision ${point.revision} can't be restored, because backup ${bad.id} can't be used`,
-    planNewestUsable(contents, scope, point.revision),
+    `Revision ${point.revision} can't be restored, because backup ${unusableBackup.id} can't be used`,
+    planNewestUsable(contents, candidateHistories, point.revision),
   );
 }
 
-function unlessMissing<T>(find: () => T): T | undefined {
+function undefinedIfNoSuchBackup<T>(find: () => T): T | undefined {
   try {
     return find();
   } catch (error) {
@@ -395,22 +379,19 @@ function unlessMissing<T>(find: () => T): T | undefined {
   }
 }
 
-/**
- * Returns a plan for the newest usable state, if there is one. It prefers a state of the first history that
- * is not past `revision`.
- */
+/** Returns a plan for the newest usable state, or an empty list if there is none. The state comes from the first history with usable backups, and is at or before `revision` if possible. */
 function planNewestUsable(
   contents: TargetEvidence,
-  scope: readonly History<Manifest>[],
+  candidateHistories: readonly History<Manifest>[],
   revision: number,
 ): RestorePlan[] {
   const unusableIds = unusableBackupIds(contents);
-  for (const { backups } of scope) {
-    const usable = backups.filter(({ id }) => !unusableIds.has(id));
-    const ends = [...chainLinksById(usable).values()].map(({ backup }) => backup);
-    const last = ends.findLast((backup) => backup.revision <= revision) ?? ends.at(-1);
-    if (last === undefined) continue;
-    const chain = findChain(usable, last.id)!;
+  for (const { backups } of candidateHistories) {
+    const usableBackups = backups.filter(({ id }) => !unusableIds.has(id));
+    const restorableBackups = [...chainLinksById(usableBackups).values()].map(({ backup }) => backup);
+    const chosenBackup = restorableBackups.findLast((backup) => backup.revision <= revision) ?? restorableBackups.at(-1);
+    if (chosenBackup === undefined) continue;
+    const chain = findChain(usableBackups, chosenBackup.id)!;
     const point = { ...chain, time: chain.createdAt, next: undefined };
     return [{ point, history: historyOfPoint(contents.histories, point) }];
   }

@@ -11,7 +11,7 @@ export interface RetentionPolicy {
    * The number of newest backups to keep, however old they are. A merged backup counts as all its segments.
    */
   readonly last: number;
-  /** The number of hours. Of a continuous backup, every segment of these hours is kept. */
+  /** The number of hours for which an hourly backup is kept. A continuous backup keeps all its segments of these hours. */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -29,25 +29,22 @@ export interface RetentionPlan<B extends BackupRecord> {
 
 const HOUR_MS = 60 * 60 * 1000;
 const DAY_MS = 24 * HOUR_MS;
-/** 1970 began on a Thursday. */
-const MONDAY_MS = 4 * DAY_MS;
+/** The offset of the first Monday from the epoch, which began on a Thursday. */
+const FIRST_MONDAY_OFFSET_MS = 4 * DAY_MS;
 
-const PERIODS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => string> = {
+const PERIOD_KEY_FUNCTIONS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => string> = {
   hourly: (time) => new Date(time).toISOString().slice(0, 13),
   daily: (time) => new Date(time).toISOString().slice(0, 10),
-  weekly: (time) => `${Math.floor((time - MONDAY_MS) / (7 * DAY_MS))}`,
+  weekly: (time) => `${Math.floor((time - FIRST_MONDAY_OFFSET_MS) / (7 * DAY_MS))}`,
   monthly: (time) => new Date(time).toISOString().slice(0, 7),
 };
 
 /**
- * Decides which backups to remove. The newest backup and the newest full one always stay, and so do the
- * parents of all backups that stay. A backup with a gap in its chain doesn't count for the policy. If all
- * backups have gaps, none is removed, so that an operator can look at them.
+ * Decides which backups to remove. The newest backup and the newest full backup always stay, and so do the parents of all backups that stay. A backup with a gap in its chain doesn't count for the policy. If all backups have gaps, none is removed, so that an operator can inspect them.
  *
- * A backup with a time after `now` stays but doesn't count either: its clock was ahead, or this one is
- * behind.
+ * A backup with a time after `now` stays, but doesn't count for the policy either. In that case its agent's clock was ahead, or this machine's clock is behind.
  *
- * @param backups Of one history, oldest first.
+ * @param backups The backups of one cluster history, oldest first.
  * @param now Milliseconds since 1970.
  */
 export function planRetention<B extends BackupRecord>(
@@ -56,71 +53,67 @@ export function planRetention<B extends BackupRecord>(
   now: number,
 ): RetentionPlan<B> {
   const newestFirst = backups.toReversed();
-  const reasons = new Map<string, Set<RetentionReason>>();
+  const keepReasonsById = new Map<string, Set<RetentionReason>>();
   const keep = (backup: B | undefined, reason: RetentionReason): void => {
     if (backup === undefined) return;
-    const known = reasons.get(backup.id);
-    if (known === undefined) reasons.set(backup.id, new Set([reason]));
-    else known.add(reason);
+    const existingReasons = keepReasonsById.get(backup.id);
+    if (existingReasons === undefined) keepReasonsById.set(backup.id, new Set([reason]));
+    else existingReasons.add(reason);
   };
-  const usable = chainLinksById(backups);
-  const candidates = usable.size > 0 ? newestFirst.filter(({ id }) => usable.has(id)) : newestFirst;
-  if (usable.size === 0) for (const backup of candidates) keep(backup, "newest");
+  const restorableLinks = chainLinksById(backups);
+  const candidates = restorableLinks.size > 0 ? newestFirst.filter(({ id }) => restorableLinks.has(id)) : newestFirst;
+  if (restorableLinks.size === 0) for (const backup of candidates) keep(backup, "newest");
   keep(candidates[0], "newest");
   keep(
     candidates.find(({ kind }) => kind === "full"),
     "newest",
   );
   for (const backup of candidates.filter(({ createdAt }) => createdAt > now)) keep(backup, "future");
-  const notInFuture = candidates.filter(({ createdAt }) => createdAt <= now);
-  let segments = 0;
-  for (const backup of notInFuture) {
-    if (segments < policy.last) keep(backup, "last");
-    segments += backup.stream?.pieces ?? 1;
+  const pastBackups = candidates.filter(({ createdAt }) => createdAt <= now);
+  let segmentCount = 0;
+  for (const backup of pastBackups) {
+    if (segmentCount < policy.last) keep(backup, "last");
+    segmentCount += backup.stream?.pieces ?? 1;
   }
-  const windowStart = (notInFuture[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
-  for (const backup of streamedSince(backups, windowStart)) keep(backup, "continuous");
-  const fulls = notInFuture.filter(({ kind }) => kind === "full");
-  for (const [period, nameOf] of Object.entries(PERIODS) as [
-    keyof typeof PERIODS,
+  const windowStart = (pastBackups[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
+  for (const backup of continuousBackupsNeededSince(backups, windowStart)) keep(backup, "continuous");
+  const fullBackups = pastBackups.filter(({ kind }) => kind === "full");
+  for (const [period, toPeriodKey] of Object.entries(PERIOD_KEY_FUNCTIONS) as [
+    keyof typeof PERIOD_KEY_FUNCTIONS,
     (time: number) => string,
   ][]) {
-    const seen = new Set<string>();
-    for (const backup of notInFuture) {
-      const name = nameOf(backup.createdAt);
-      if (seen.has(name) || seen.size >= policy[period]) continue;
-      seen.add(name);
-      // Of a stream, a period's full backup is kept if it has one. The segments after it may be just as
-      // large, and slow down each listing.
-      const full =
-        backup.stream && fulls.find((candidate) => candidate.stream && nameOf(candidate.createdAt) === name);
-      keep(full ?? backup, period);
+    const keptPeriodKeys = new Set<string>();
+    for (const backup of pastBackups) {
+      const periodKey = toPeriodKey(backup.createdAt);
+      if (keptPeriodKeys.has(periodKey) || keptPeriodKeys.size >= policy[period]) continue;
+      keptPeriodKeys.add(periodKey);
+      // For a continuous backup, prefer to keep the period's full backup, if it has one. The segments after that full backup may be just as large in total, and would slow down each listing.
+      const fullBackupOfPeriod =
+        backup.stream && fullBackups.find((candidate) => candidate.stream && toPeriodKey(candidate.createdAt) === periodKey);
+      keep(fullBackupOfPeriod ?? backup, period);
     }
   }
-  for (const id of [...reasons.keys()])
-    for (let link = usable.get(id)?.previous; link !== undefined; link = link.previous) {
-      if (reasons.get(link.backup.id)?.has("needed") === true) break;
+  for (const id of [...keepReasonsById.keys()])
+    for (let link = restorableLinks.get(id)?.previous; link !== undefined; link = link.previous) {
+      if (keepReasonsById.get(link.backup.id)?.has("needed") === true) break;
       keep(link.backup, "needed");
     }
   return {
     keep: backups.flatMap((backup) => {
-      const because = reasons.get(backup.id);
-      return because === undefined ? [] : [{ backup, because: [...because] }];
+      const keepReasons = keepReasonsById.get(backup.id);
+      return keepReasons === undefined ? [] : [{ backup, because: [...keepReasons] }];
     }),
-    drop: backups.filter(({ id }) => !reasons.has(id)),
+    drop: backups.filter(({ id }) => !keepReasonsById.has(id)),
   };
 }
 
-/**
- * Returns the backups that a restore to any time since `start` needs. Those after a gap stay too: a listing
- * may have missed a backup, and the newest segments may be waiting for their full backup.
- */
-function streamedSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
+/** Returns the parts of continuous backups that a restore to any time since `start` needs. Backups after a gap in the chain are included too: a listing may have missed a backup, and the newest segments may still be waiting for their full backup. */
+function continuousBackupsNeededSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
   return groupByStream(backups).flatMap((stream) => {
     if (stream.every(({ createdAt }) => createdAt < start)) return [];
-    const fulls = stream.filter(({ kind }) => kind === "full");
-    const base = fulls.findLast(({ createdAt }) => createdAt <= start) ?? fulls[0];
-    if (base === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
-    return stream.filter((backup) => backup === base || backup.appliedIndex > base.appliedIndex);
+    const fullBackups = stream.filter(({ kind }) => kind === "full");
+    const baseFullBackup = fullBackups.findLast(({ createdAt }) => createdAt <= start) ?? fullBackups[0];
+    if (baseFullBackup === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
+    return stream.filter((backup) => backup === baseFullBackup || backup.appliedIndex > baseFullBackup.appliedIndex);
   });
 }

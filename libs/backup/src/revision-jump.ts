@@ -1,10 +1,7 @@
 import { maxOf } from "@quorate/base";
 import type { Manifest } from "./manifest";
 
-/**
- * Returns the revision above which a restored cluster must continue. After a later recovery or restore, it
- * may be far above the restored one.
- */
+/** Returns the highest revision in any of the backups. A restored cluster must continue above this revision. If another recovery or restore happened after the restored backup, this revision may be far above the restored revision. */
 export function highestRevisionIn(manifests: readonly Pick<Manifest, "revision">[]): number {
   return maxOf([0, ...manifests.map(({ revision }) => revision)]);
 }

@@ -1,15 +1,9 @@
 /**
- * Keeps the backups that wait for a merge from slowing down listings.
+ * Keeps the short-lived segments of a continuous backup, which wait to be merged, from slowing down listings.
  *
- * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete
- * marker in the range of a listing. Merged segments leave 173,000 of them a day. So such backups lie in
- * directories, each with about an hour of writes. Only one process writes into a directory, and it numbers
- * the backups. After a removal it writes a floor marker there, and listings start at that number. An empty
- * directory is closed, and never listed again. `backup-names.ts` has the names.
+ * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete marker in the range of a listing. Merging leaves 173,000 delete markers a day (two blobs for each second). So segments are stored in directories, each with about an hour of writes. Only one process writes into a directory, and it numbers the segments. After removing segments, it writes a floor marker with the lowest number still in use, and listings start at that number. An empty directory is closed, and never listed again. `backup-names.ts` describes the blob names.
  *
- * Listings could also start after the last merged backup, without any marker blobs. But they would miss what
- * lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a
- * segment that can't be merged only holds back the floor of its own directory.
+ * Listings could instead start after the last merged backup, without any marker blobs. But they would then miss earlier segments: those that wait for removal, corrupt segments, and segments of other continuous backups. With directories, a segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import {
@@ -29,52 +23,37 @@ import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import type { BackupHead } from "./manifest";
 
-/**
- * The kind of a directory. Merged backups live longer than single segments, so they have directories of their
- * own.
- */
+/** Whether a directory holds single segments or merged backups. Merged backups live longer than single segments, so they have directories of their own. */
 type DirectoryKind = "single" | "merged";
 
 /** A directory into which this process writes. */
 interface OwnDirectory {
   readonly name: string;
   isOpen: boolean;
-  /** The number of its next backup. */
+  /** The sequence number that the next backup in this directory gets. */
   nextNumber: number;
-  /** The number of segments in the backups that were stored in it. */
+  /** The total number of continuous-backup segments in the backups that were stored in this directory. */
   segments: number;
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
-/**
- * After a failed write, a directory with at least this many segments is abandoned for a new one. Unfinished
- * data may stay for a day, and would hold back its floor.
- */
+/** After a failed write, the writer switches to a new directory if the current directory has at least this many segments. The unfinished data may stay for a day, and listings of that directory could not skip anything after it. */
 const ABANDON_SEGMENTS_MIN = 60;
-/**
- * The names of the marker blobs of an open directory. There are two, so that the loss of one hides no backup.
- */
+/** The names of the marker blobs that flag a segment directory as open. There are two, so that the loss of one marker hides no backup. */
 const OPEN_MARKERS = ["1", "2"];
-/**
- * An empty directory is closed after `ms` without a change, and only when `rounds` calls of `updateMarkers`
- * have found it so. Agents call that at most once a minute, so by then its writer has seen it empty and
- * abandoned it. Time alone is not enough, because clocks jump.
- */
-const CLOSE_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
+/** An empty segment directory is closed when it has been unchanged for `ms`, and `rounds` calls of `updateMarkers` have seen it idle. Agents make that call at most once a minute, so by then the directory's writer has seen it empty and stopped using it. Time alone is not enough, because clocks jump. */
+const CLOSE_EMPTY_DIRECTORY_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class SegmentDirectories {
   readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
-  readonly #busy = new Set<string>();
-  /**
-   * The directories of the last listing. `remaining` has the paths of their backups that this process hasn't
-   * removed since.
-   */
-  #listed = new Map<
+  readonly #directoriesBeingWritten = new Set<string>();
+  /** The segment directories from the last listing, by name. `remaining` has the paths of each directory's backups that this process hasn't removed since. */
+  #listedDirectories = new Map<
     string,
     { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
   >();
-  /** How often each directory was found ready to be closed. */
+  /** For each directory, the number of `updateMarkers` calls that have found it empty and idle. */
   readonly #idleRounds = new Map<string, number>();
 
   constructor(
@@ -88,17 +67,17 @@ export class SegmentDirectories {
    * @throws {BlobStoreError}
    */
   async list(): Promise<ClusterListing> {
-    const used = [...this.#writeDirectories.values()].filter(({ segments: pieces }) => pieces > 0);
+    const directoriesWithSegments = [...this.#writeDirectories.values()].filter(({ segments: segmentCount }) => segmentCount > 0);
     const listing = await listCluster(this.store, this.cluster);
-    this.#listed = new Map(
+    this.#listedDirectories = new Map(
       listing.directories.map((directory) => [
         directory.name,
         { directory, remaining: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
       ]),
     );
     // Another agent may have closed a directory that never got a segment.
-    for (const own of this.#writeDirectories.values()) own.isOpen &&= this.#listed.has(own.name);
-    for (const { name } of used) if (!this.#listed.get(name)?.remaining.size) this.#abandon(name);
+    for (const ownDirectory of this.#writeDirectories.values()) ownDirectory.isOpen &&= this.#listedDirectories.has(ownDirectory.name);
+    for (const { name } of directoriesWithSegments) if (!this.#listedDirectories.get(name)?.remaining.size) this.#stopWritingTo(name);
     return listing;
   }
 
@@ -109,92 +88,89 @@ export class SegmentDirectories {
    */
   async add<T>({ id, stream }: BackupHead, write: (path: string) => Promise<T>): Promise<T> {
     const segments = stream?.pieces ?? 1;
-    const directory = this.#directoryFor(segments === 1 ? "single" : "merged", id);
+    const directory = this.#chooseWriteDirectory(segments === 1 ? "single" : "merged", id);
     const { name } = directory;
-    this.#busy.add(name);
+    this.#directoriesBeingWritten.add(name);
     try {
       if (!directory.isOpen)
         await inParallel(OPEN_MARKERS, (marker) =>
           this.#writeMarker(`${OPEN_MARKERS_DIRECTORY}/${name}/${marker}`),
         );
       directory.isOpen = true;
-      const written = await write(
+      const writeResult = await write(
         `${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`,
       );
       directory.segments += segments;
-      return written;
+      return writeResult;
     } catch (error) {
-      if (directory.segments >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
+      if (directory.segments >= ABANDON_SEGMENTS_MIN) this.#stopWritingTo(name);
       throw error;
     } finally {
-      this.#busy.delete(name);
+      this.#directoriesBeingWritten.delete(name);
     }
   }
 
-  /** Called when no blob of a backup is left. */
+  /** Records that all blobs of the backup at this path have been deleted. */
   recordRemoval(path: string): void {
-    for (const { remaining: left } of this.#listed.values()) left.delete(path);
+    for (const { remaining: remainingPaths } of this.#listedDirectories.values()) remainingPaths.delete(path);
   }
 
   /**
-   * Raises the floors past what was removed, and closes the directories that are long empty.
+   * Raises each directory's floor (the sequence number at which listings start) past the removed backups, and closes the directories that have long been empty.
    *
    * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the
    *   directories.
    * @throws {BlobStoreError}
    */
   async updateMarkers(
-    now = maxOf([0, ...this.#listed.values().map(({ directory }) => lastChangeOf(directory))]),
+    now = maxOf([0, ...this.#listedDirectories.values().map(({ directory }) => lastModifiedTime(directory))]),
   ): Promise<void> {
-    await inParallel([...this.#listed.values()], async (listed) => {
-      const { directory, remaining: left } = listed;
-      const first = directory.backups.find(({ path }) => left.has(path));
-      const last = directory.backups.at(-1);
-      if (last === undefined && now - lastChangeOf(directory) >= CLOSE_AFTER.ms)
+    await inParallel([...this.#listedDirectories.values()], async (listedDirectory) => {
+      const { directory, remaining: remainingPaths } = listedDirectory;
+      const firstRemainingBackup = directory.backups.find(({ path }) => remainingPaths.has(path));
+      const lastListedBackup = directory.backups.at(-1);
+      if (lastListedBackup === undefined && now - lastModifiedTime(directory) >= CLOSE_EMPTY_DIRECTORY_AFTER.ms)
         return await this.#closeIfDue(directory);
       this.#idleRounds.delete(directory.name);
-      if (last === undefined) return;
-      const floor = first?.number ?? last.number! + 1;
-      if (floor <= listed.floor) return;
+      if (lastListedBackup === undefined) return;
+      const floor = firstRemainingBackup?.number ?? lastListedBackup.number! + 1;
+      if (floor <= listedDirectory.floor) return;
       await this.#writeMarker(
         `${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(floor)}`,
       );
-      listed.floor = floor;
+      listedDirectory.floor = floor;
     });
   }
 
-  /**
-   * Returns the directory for a new backup. A floor is right only if the backups of a directory are written
-   * one after the other, so a busy directory gets no second one.
-   */
-  #directoryFor(kind: DirectoryKind, id: string): OwnDirectory {
-    const own = this.#writeDirectories.get(kind);
-    if (own && Math.max(own.segments, own.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name))
-      return own;
-    const [time, , , random] = id.split("-");
-    const directory = { name: `${time}-${kind}-${random}`, isOpen: false, nextNumber: 0, segments: 0 };
+  /** Returns the directory for a new backup. A directory in which a write is running gets no second write. Listings skip all sequence numbers below a directory's floor, which is safe only if its backups are written one after the other. */
+  #chooseWriteDirectory(kind: DirectoryKind, id: string): OwnDirectory {
+    const currentDirectory = this.#writeDirectories.get(kind);
+    if (currentDirectory && Math.max(currentDirectory.segments, currentDirectory.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#directoriesBeingWritten.has(currentDirectory.name))
+      return currentDirectory;
+    const [time, , , randomSuffix] = id.split("-");
+    const directory = { name: `${time}-${kind}-${randomSuffix}`, isOpen: false, nextNumber: 0, segments: 0 };
     this.#writeDirectories.set(kind, directory);
     return directory;
   }
 
-  #abandon(directory: string): void {
+  #stopWritingTo(directory: string): void {
     for (const [kind, { name }] of this.#writeDirectories)
       if (name === directory) this.#writeDirectories.delete(kind);
   }
 
-  async #closeIfDue({ name, markers: notes }: ListedDirectory): Promise<void> {
-    this.#abandon(name);
+  async #closeIfDue({ name, markers }: ListedDirectory): Promise<void> {
+    this.#stopWritingTo(name);
     const rounds = (this.#idleRounds.get(name) ?? 0) + 1;
     this.#idleRounds.set(name, rounds);
-    if (rounds < CLOSE_AFTER.rounds) return;
+    if (rounds < CLOSE_EMPTY_DIRECTORY_AFTER.rounds) return;
     this.#idleRounds.delete(name);
     if (
-      this.#busy.has(name) ||
+      this.#directoriesBeingWritten.has(name) ||
       (await listSegmentDirectory(this.store, this.cluster, name)).backups.length > 0
     )
       return;
-    for (const marker of notes) await this.store.delete(marker.name);
-    this.#listed.delete(name);
+    for (const marker of markers) await this.store.delete(marker.name);
+    this.#listedDirectories.delete(name);
   }
 
   async #writeMarker(path: string): Promise<void> {
@@ -206,10 +182,10 @@ export class SegmentDirectories {
   }
 }
 
-function lastChangeOf({ markers: notes, backups }: ListedDirectory): number {
+function lastModifiedTime({ markers, backups }: ListedDirectory): number {
   return maxOf([
     0,
-    ...[...notes, ...backups.flatMap(({ data }) => data ?? [])].map(({ modifiedAt }) => modifiedAt),
+    ...[...markers, ...backups.flatMap(({ data }) => data ?? [])].map(({ modifiedAt }) => modifiedAt),
   ]);
 }
 

@@ -1,8 +1,4 @@
-/**
- * Merges and reads the segments of a stream. A merge only concatenates them, so each segment stays a restore
- * point. In the data of a merged backup, a segment is a chunk with its last log index (8 bytes), then its own
- * chunks, then an empty chunk.
- */
+/** Merges and reads the segments (small incremental backups) of a continuous backup. A merge only concatenates the segments, so each segment stays a restore point. In the data of a merged backup, each segment consists of a chunk with its last log index (8 bytes), its own chunks, and an empty chunk. */
 import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
@@ -20,7 +16,7 @@ import { willBeMergedAgain } from "./merge-plan";
 import { Prefetcher } from "./prefetcher";
 import { incrementalsOf, endOf, isSameStream, type InStream } from "./stream";
 
-const INDEX_BYTES = 8;
+const LOG_INDEX_BYTES = 8;
 
 /** A chunk of rows, and the last log index of its segment. */
 interface SegmentChunk {
@@ -32,50 +28,50 @@ interface SegmentChunk {
 type ChunkFilter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 
 /**
- * Writes one backup that covers `parts`, and leaves them in place.
+ * Writes one merged backup with the content of all `parts`. The parts are not removed.
  *
- * @param parts From `planMerge`.
- * @param random 8 hexadecimal digits.
+ * @param parts Consecutive backups, as `planMerge` returns them.
+ * @param randomSuffix 8 hexadecimal digits for the new backup's id.
  * @throws {BackupCorruptError} A part is corrupt.
- * @throws As {@link BackupRepository.write} does.
+ * @throws The errors of {@link BackupRepository.write}.
  */
 export async function mergeBackups(
   repository: BackupRepository,
   parts: readonly InStream<BackupRecord>[],
-  random: string,
+  randomSuffix: string,
   filterChunks: ChunkFilter = (chunks) => chunks,
 ): Promise<Manifest> {
   const manifests = await inParallel(parts, (part) => repository.find(part));
-  const first = parts[0]!;
-  const last = manifests.at(-1)!;
+  const firstPart = parts[0]!;
+  const lastManifest = manifests.at(-1)!;
   const timestamps = mergeTimestamps(manifests);
   const segmentCount = timestamps.filter(({ index }) => index !== undefined).length;
   const sum = (field: "rows" | "rowBytes"): number => parts.reduce((total, part) => total + part[field], 0);
-  const merged = {
-    ...last,
-    id: backupId("incremental", last.createdAt, last.revision, random),
-    sinceRevision: first.sinceRevision,
-    stream: { ...first.stream, pieces: segmentCount },
+  const mergedManifest = {
+    ...lastManifest,
+    id: backupId("incremental", lastManifest.createdAt, lastManifest.revision, randomSuffix),
+    sinceRevision: firstPart.sinceRevision,
+    stream: { ...firstPart.stream, pieces: segmentCount },
     marks: timestamps,
     rows: sum("rows"),
     rowBytes: sum("rowBytes"),
   };
-  // It keeps the key of its parts, so that one key restores a whole chain.
-  const storageOptions = { encryption: last.encryption, awaitsMerge: willBeMergedAgain(merged) };
+  // The merged backup is encrypted with the same key as its parts, so that one key restores a whole chain.
+  const storageOptions = { encryption: lastManifest.encryption, awaitsMerge: willBeMergedAgain(mergedManifest) };
   return await repository.write(
-    { ...merged, ...storageOptions },
+    { ...mergedManifest, ...storageOptions },
     filterChunks(concatenateSegments(repository, parts)),
-    () => merged,
+    () => mergedManifest,
   );
 }
 
 function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
   let timestamps = manifests.flatMap((manifest, position) => {
-    const reached = manifests[position - 1]?.appliedIndex ?? 0;
-    const own = manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
-    return own.filter(({ index = Infinity }) => index > reached);
+    const previousAppliedIndex = manifests[position - 1]?.appliedIndex ?? 0;
+    const ownTimestamps = manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
+    return ownTimestamps.filter(({ index = Infinity }) => index > previousAppliedIndex);
   });
-  // Too many timestamps occur only after the target was unreachable for days. They are then thinned out.
+  // The limit is exceeded only after the backup target was unreachable for days. Every second timestamp is then dropped, except for the segment ends.
   while (timestamps.length > TIMESTAMPS_MAX)
     timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
   return timestamps;
@@ -85,16 +81,16 @@ async function* concatenateSegments(
   repository: BackupRepository,
   parts: readonly BackupRecord[],
 ): AsyncGenerator<Uint8Array> {
-  let current: number | undefined;
+  let currentSegmentIndex: number | undefined;
   for (const [position, part] of parts.entries())
     for await (const { index, chunk } of readSegmentChunks(repository, part)) {
       if (index <= (parts[position - 1]?.appliedIndex ?? 0)) continue;
-      if (index !== current) {
-        if (current !== undefined) yield EMPTY_BYTES;
-        const head = new Uint8Array(INDEX_BYTES);
-        current = index;
-        writeUint64(head, 0, index);
-        yield head;
+      if (index !== currentSegmentIndex) {
+        if (currentSegmentIndex !== undefined) yield EMPTY_BYTES;
+        const segmentHeader = new Uint8Array(LOG_INDEX_BYTES);
+        currentSegmentIndex = index;
+        writeUint64(segmentHeader, 0, index);
+        yield segmentHeader;
       }
       yield chunk;
     }
@@ -108,7 +104,7 @@ async function* readSegmentChunks(
   const isMerged = (backup.stream?.pieces ?? 1) > 1;
   let index = isMerged ? undefined : backup.appliedIndex;
   for await (const chunk of repository.read(backup)) {
-    if (index === undefined && chunk.length !== INDEX_BYTES)
+    if (index === undefined && chunk.length !== LOG_INDEX_BYTES)
       throw new BackupCorruptError(backup.id, "a piece of it doesn't say where it ends");
     if (index === undefined) index = readUint64(chunk, 0);
     else if (chunk.length > 0) yield { index, chunk };
@@ -116,70 +112,64 @@ async function* readSegmentChunks(
   }
 }
 
-/**
- * Returns what a restore reads, the full backup first. All segments of a stream come as one backup, separated
- * by empty chunks.
- */
+/** Returns the data that a restore reads, the full backup first. All segments of a continuous backup are returned as one incremental backup, with an empty chunk between segments. */
 export function readChain(
   repository: BackupRepository,
   point: Pick<BackupChain<BackupRecord>, "chain" | "index">,
 ): { readonly kind: BackupKind; readonly chunks: AsyncIterable<Uint8Array> }[] {
-  const [base, ...changes] = point.chain as readonly [BackupRecord, ...BackupRecord[]];
-  if (base.stream === undefined || changes.length === 0) {
+  const [fullBackup, ...incrementalBackups] = point.chain as readonly [BackupRecord, ...BackupRecord[]];
+  if (fullBackup.stream === undefined || incrementalBackups.length === 0) {
     const prefetcher = new Prefetcher(repository, point.chain);
     return point.chain.map((backup) => ({ kind: backup.kind, chunks: prefetcher.read(backup) }));
   }
   return [
-    { kind: "full", chunks: repository.read(base) },
-    { kind: "incremental", chunks: readSegments(repository, changes, base.appliedIndex, point.index) },
+    { kind: "full", chunks: repository.read(fullBackup) },
+    { kind: "incremental", chunks: readSegments(repository, incrementalBackups, fullBackup.appliedIndex, point.index) },
   ];
 }
 
-/** Returns the chunks of the last backup or segment of a restore. They hold its members and users. */
+/** Returns the chunks of the final backup or segment of a restore. These chunks hold the cluster's members and users at the restore point. */
 export function readLastOfChain(
   repository: BackupRepository,
   { chain, index }: BackupChain<BackupRecord>,
 ): AsyncIterable<Uint8Array> {
-  const last = chain.at(-1)!;
-  const isSegment = last.stream !== undefined && last.kind === "incremental";
-  return isSegment ? readSegments(repository, [last], index - 1, index) : repository.read(last);
+  const finalBackup = chain.at(-1)!;
+  const isSegment = finalBackup.stream !== undefined && finalBackup.kind === "incremental";
+  return isSegment ? readSegments(repository, [finalBackup], index - 1, index) : repository.read(finalBackup);
 }
 
-/**
- * Reads the segments that end after log index `after`, up to the first that contains `upTo`. The agent may
- * merge them meanwhile.
- */
+/** Reads the continuous-backup segments that end after the log index `afterIndex`, up to the first segment that contains `upToIndex`. The agent may merge these segments meanwhile, and they are then read from the merged backup. */
 async function* readSegments(
   repository: BackupRepository,
   chain: readonly BackupRecord[],
-  after: number,
-  upTo: number,
+  afterIndex: number,
+  upToIndex: number,
 ): AsyncGenerator<Uint8Array> {
   let backups = chain;
-  let current = after;
+  let currentIndex = afterIndex;
   let prefetcher = new Prefetcher(repository, backups);
-  const removed = new Map<string, BackupRemovedError>();
-  while (current < upTo) {
-    const reached = current;
-    const next = backups.find(
+  const removalErrorsById = new Map<string, BackupRemovedError>();
+  while (currentIndex < upToIndex) {
+    const indexBeforeBackup = currentIndex;
+    const nextBackup = backups.find(
       ({ id, stream, appliedIndex }) =>
-        stream!.sinceIndex <= reached && appliedIndex > reached && !removed.has(id),
+        stream!.sinceIndex <= indexBeforeBackup && appliedIndex > indexBeforeBackup && !removalErrorsById.has(id),
     );
-    if (next === undefined) throw [...removed.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
+    if (nextBackup === undefined) throw [...removalErrorsById.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
     try {
-      // The backup is read to its end in any case, because only then its hash is checked.
-      for await (const { index, chunk } of readSegmentChunks(prefetcher, next)) {
-        if (index <= reached || (index > current && current >= upTo)) continue;
-        if (index > current && current > after) yield EMPTY_BYTES;
-        current = index;
+      // The backup is always read to its end, because its hash is checked only then.
+      for await (const { index, chunk } of readSegmentChunks(prefetcher, nextBackup)) {
+        if (index <= indexBeforeBackup || (index > currentIndex && currentIndex >= upToIndex)) continue;
+        if (index > currentIndex && currentIndex > afterIndex) yield EMPTY_BYTES;
+        currentIndex = index;
         yield chunk;
       }
-      if (current === reached) throw new BackupCorruptError(next.id, "its last piece is missing");
+      if (currentIndex === indexBeforeBackup) throw new BackupCorruptError(nextBackup.id, "its last piece is missing");
     } catch (error) {
-      if (!(error instanceof BackupRemovedError) || current > reached) throw error;
-      removed.set(next.id, error);
+      if (!(error instanceof BackupRemovedError) || currentIndex > indexBeforeBackup) throw error;
+      removalErrorsById.set(nextBackup.id, error);
       backups = incrementalsOf((await repository.list(() => false)).manifests).filter((backup) =>
-        isSameStream(backup, next),
+        isSameStream(backup, nextBackup),
       );
       prefetcher = new Prefetcher(repository, backups);
     }

@@ -1,11 +1,7 @@
 /**
- * Finds restore chains among the backups of a stream.
+ * Finds restore chains among the backups of a stream, which is the unbroken series of backups that a continuous backup writes.
  *
- * A continuous backup writes a small segment each second, and later merges the segments. It also makes full
- * backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a
- * better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id,
- * and each incremental one says which log entries it covers. Any full backup and any incremental ones that
- * leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
+ * A continuous backup writes a small incremental backup (a segment) each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better base may be finished minutes later. Instead, all backups of a stream share a stream id, and each incremental backup says which log entries it covers. A chain consists of any full backup and any incremental backups that follow it without a gap. The backups may overlap, because a restore skips what it already has.
  */
 import {
   backupId,
@@ -17,19 +13,16 @@ import {
 
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPosition };
 
-/** The end of a segment: a state that a restore can reach, including its users and leases. */
+/** The end of a continuous-backup segment. A restore can reach exactly this state, including its users and leases. */
 export type SegmentEnd = Required<RevisionTimestamp>;
 
-/** A restorable backup and the one before it in its chain. */
+/** A link in a restore chain: a restorable backup, and the link of the backup that it is based on. */
 export interface BackupLink<B extends BackupRecord> {
   readonly backup: B;
   readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /**
-   * In a stream: the oldest full backup from which this backup can be reached. Newer full backups may lie
-   * inside a merged backup, whose earlier segments still need this one.
-   */
+  /** For a part of a continuous backup: the oldest full backup from which this backup can be reached. A newer full backup may have been taken in the middle of a merged backup. The merged backup's earlier segments then still need this older full backup. */
   readonly oldestBase?: B;
 }
 
@@ -37,30 +30,28 @@ export function isInStream<B extends BackupRecord>(backup: B): backup is InStrea
   return backup.stream !== undefined;
 }
 
-/** Groups backups by stream. Each group is sorted by applied index. */
+/** Groups backups by the continuous backup (stream) that they belong to. Each group is sorted by applied index. */
 export function groupByStream<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
   const streams = new Map<string, InStream<B>[]>();
   for (const backup of backups.filter(isInStream)) {
-    const name = `${backup.clusterId} ${backup.stream.id}`;
-    streams.getOrInsert(name, []).push(backup);
+    const streamKey = `${backup.clusterId} ${backup.stream.id}`;
+    streams.getOrInsert(streamKey, []).push(backup);
   }
   return [...streams.values()].map((stream) => stream.sort((a, b) => a.appliedIndex - b.appliedIndex));
 }
 
 /**
- * Returns the incremental backups whose log entries another backup also has: mostly segments that were
- * merged. Nothing needs them. Between two with the same entries the id decides, so two agents never each
- * remove the other's.
+ * Returns the redundant incremental backups, whose log entries another backup also has. Most are segments that were merged. If two backups have the same entries, the id decides which is redundant, so that two agents never remove each other's backup.
  *
- * @param unusableIds The ids of backups whose data can't be used. They cover nothing.
+ * @param unusableIds The ids of backups whose data can't be used. Such backups make no other backup redundant.
  */
 export function findCoveredBackups<B extends BackupRecord>(
   backups: readonly B[],
   unusableIds: ReadonlySet<string> = new Set(),
 ): ReadonlySet<B> {
-  const covered = new Set<B>();
+  const coveredBackups = new Set<B>();
   for (const stream of groupByStream(backups)) {
-    let coveredIndex = 0;
+    let highestCoveredIndex = 0;
     const widestFirst = incrementalsOf(stream).sort(
       (a, b) =>
         a.stream.sinceIndex - b.stream.sinceIndex ||
@@ -68,11 +59,11 @@ export function findCoveredBackups<B extends BackupRecord>(
         (a.id < b.id ? -1 : 1),
     );
     for (const backup of widestFirst) {
-      if (backup.appliedIndex <= coveredIndex) covered.add(backup);
-      else if (!unusableIds.has(backup.id)) coveredIndex = backup.appliedIndex;
+      if (backup.appliedIndex <= highestCoveredIndex) coveredBackups.add(backup);
+      else if (!unusableIds.has(backup.id)) highestCoveredIndex = backup.appliedIndex;
     }
   }
-  return covered;
+  return coveredBackups;
 }
 
 export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[] {
@@ -80,27 +71,27 @@ export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[
 }
 
 /**
- * The links of the restorable backups of one stream.
+ * Returns a chain link for each restorable backup of one continuous backup.
  *
- * @param stream From {@link groupByStream}, without covered backups.
+ * @param stream A group from {@link groupByStream}, without the backups that a merged backup has replaced.
  */
 export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
-  const fulls = stream.filter(({ kind }) => kind === "full");
-  const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, previous: undefined, length: 1 }));
+  const fullBackups = stream.filter(({ kind }) => kind === "full");
+  const links: BackupLink<B>[] = fullBackups.map((backup) => ({ backup, previous: undefined, length: 1 }));
   let previous: BackupLink<B> | undefined;
   for (const backup of incrementalsOf(stream)) {
     const { sinceIndex } = backup.stream;
-    const first = fulls.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
-    const last = fulls.findLastIndex(({ appliedIndex }) => appliedIndex <= backup.appliedIndex);
-    const hasBase = first >= 0 && first <= last;
+    const firstBasePosition = fullBackups.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
+    const lastBasePosition = fullBackups.findLastIndex(({ appliedIndex }) => appliedIndex <= backup.appliedIndex);
+    const hasFullBackupAsBase = firstBasePosition >= 0 && firstBasePosition <= lastBasePosition;
     if (previous !== undefined && previous.backup.appliedIndex < sinceIndex) previous = undefined;
-    const before = hasBase ? links[last] : previous;
-    if (before === undefined) continue;
+    const parentLink = hasFullBackupAsBase ? links[lastBasePosition] : previous;
+    if (parentLink === undefined) continue;
     previous = {
       backup,
-      previous: before,
-      length: before.length + 1,
-      oldestBase: previous?.oldestBase ?? fulls[first]!,
+      previous: parentLink,
+      length: parentLink.length + 1,
+      oldestBase: previous?.oldestBase ?? fullBackups[firstBasePosition]!,
     };
     links.push(previous);
   }
@@ -108,20 +99,19 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
 }
 
 /**
- * Returns the shortest chain to a log entry, which may lie within its last backup; `undefined` if it has a
- * hole.
+ * Returns the shortest chain of backups that reaches a log index, or `undefined` if the chain has a gap. The index may lie in the middle of the final backup.
  *
- * @param anyOfStream Any backup of the stream.
+ * @param anyBackupOfStream Any part of the continuous backup (stream) in which to search.
  */
 export function chainInStream<B extends BackupRecord>(
   backups: readonly B[],
-  anyOfStream: B,
+  anyBackupOfStream: B,
   index: number,
 ): B[] | undefined {
-  const [stream = []] = groupByStream(backups.filter((backup) => isSameStream(backup, anyOfStream)));
-  const base = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
-  if (base === undefined) return undefined;
-  const chain: B[] = [base];
+  const [stream = []] = groupByStream(backups.filter((backup) => isSameStream(backup, anyBackupOfStream)));
+  const fullBackup = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
+  if (fullBackup === undefined) return undefined;
+  const chain: B[] = [fullBackup];
   for (const backup of incrementalsOf(stream)) {
     const reachedIndex = chain.at(-1)!.appliedIndex;
     if (
@@ -144,7 +134,7 @@ export function isSameStream(first: BackupRecord, second: BackupRecord): boolean
 
 /** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */
 export function segmentEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): SegmentEnd[] {
-  const ends = (backup.marks ?? []).filter((mark): mark is SegmentEnd => mark.index !== undefined);
+  const ends = (backup.marks ?? []).filter((timestamp): timestamp is SegmentEnd => timestamp.index !== undefined);
   return ends.length > 0 ? ends : [endOf(backup)];
 }
 
@@ -152,10 +142,7 @@ export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): Segm
   return { time: createdAt, revision, index: appliedIndex };
 }
 
-/**
- * Returns an id for the end of a segment that is the same before and after a merge. Members that are restored
- * minutes apart must agree on it.
- */
+/** Returns a backup id for the end of a continuous-backup segment. The id is the same before and after the segment is merged, because members that are restored minutes apart must agree on it. */
 export function idOfEnd({ time, revision, index }: SegmentEnd): string {
   return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
 }

@@ -1,11 +1,11 @@
 import type { Manifest, RevisionTimestamp } from "./manifest";
 
-/** With `isLeaderless` the revision has existed at that time, but may not have been the newest. */
+/** A revision with a time. If `isLeaderless` is set, the revision existed at that time, but may not have been the newest. */
 type TimelinePoint = RevisionTimestamp & Pick<Manifest, "isLeaderless">;
 
 /** Maps between times and revisions of a cluster, using the timestamps in its backups. */
 export class Timeline {
-  /** Oldest first, with rising times and revisions. */
+  /** The known pairs of time and revision, oldest first. Both values rise. */
   readonly #points: readonly TimelinePoint[];
 
   constructor(manifests: readonly Pick<Manifest, "createdAt" | "revision" | "marks" | "isLeaderless">[]) {
@@ -19,17 +19,14 @@ export class Timeline {
     );
   }
 
-  /**
-   * Returns the last point at or before `time`, and the next one after it. `undefined` if there is none
-   * before.
-   */
+  /** Returns the last known revision at or before `time`, and the next known revision after it. Returns `undefined` if no revision is known at or before `time`. */
   at(
     time: number,
   ): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
     const position = this.#points.findLastIndex((point) => point.time <= time);
     const current = this.#points[position];
     if (current === undefined) return undefined;
-    // At the exact time of a point, the revision is certain.
+    // If `time` is exactly the time of a point, that point is also `next`, which tells the caller that the revision is certain.
     const next = this.#points
       .slice(position)
       .find((point) => point.time >= time && point.isLeaderless !== true);
@@ -41,10 +38,7 @@ export class Timeline {
     };
   }
 
-  /**
-   * Returns the times between which a revision was written. `undefined` unless there are points on both sides
-   * of it.
-   */
+  /** Returns the earliest and the latest time at which a revision can have been written. Returns `undefined` unless the timeline has points both before and after the revision. */
   periodOf(revision: number): { revision: number; earliest: number; latest: number } | undefined {
     let low = 0;
     for (let high = this.#points.length; low < high;) {
@@ -52,31 +46,27 @@ export class Timeline {
       if (this.#points[middle]!.revision < revision) low = middle + 1;
       else high = middle;
     }
-    const next = this.#points[low];
+    const nextPoint = this.#points[low];
     let position = low - 1;
     while (this.#points[position]?.isLeaderless === true) position -= 1;
-    const before = this.#points[position];
-    return before && next && { revision, earliest: before.time, latest: next.time };
+    const previousPoint = this.#points[position];
+    return previousPoint && nextPoint && { revision, earliest: previousPoint.time, latest: nextPoint.time };
   }
 
   /** The first known time at which a revision existed. */
   writtenBy(revision: number): number | undefined {
-    return this.#points.find((mark) => mark.revision >= revision)?.time;
+    return this.#points.find((point) => point.revision >= revision)?.time;
   }
 }
 
-/**
- * Drops the points that came from a clock that was ahead. A higher revision is always written later. If its
- * point has an earlier time, the clock was set back between the two, so the point of the lower revision is
- * wrong.
- */
+/** Drops the timeline points that came from a clock that was ahead. A higher revision is always written later. If a higher revision has an earlier time, the clock was set back in between, so the time of the lower revision is wrong. */
 function withoutClockJumps(points: readonly TimelinePoint[]): readonly TimelinePoint[] {
-  let earliest = Infinity;
-  const kept: TimelinePoint[] = [];
+  let earliestTimeSoFar = Infinity;
+  const consistentPoints: TimelinePoint[] = [];
   for (const point of points.toReversed()) {
-    if (point.time > earliest) continue;
-    earliest = point.time;
-    kept.push(point);
+    if (point.time > earliestTimeSoFar) continue;
+    earliestTimeSoFar = point.time;
+    consistentPoints.push(point);
   }
-  return kept.reverse();
+  return consistentPoints.reverse();
 }

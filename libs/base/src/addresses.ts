@@ -1,22 +1,14 @@
-// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an
-// address in an error message is often mistyped. So nothing here uses a URL parser: a generated password may
-// contain `/`, `@` or `?`, where a parser would end the login and expose the rest.
+// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an address in an error message is often mistyped. No URL parser is used here: a generated password may contain `/`, `@` or `?`. A parser would end the credentials at that character, and expose the rest of the password.
 
 /** Matches the scheme of a URL, with the `NAME=` that precedes it in a list of members. */
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
-/**
- * Matches a colon that no port follows. The text after it may be a password whose `@` is missing. The colons
- * of an IPv6 address don't match.
- */
+/** Matches a colon that is not followed by a port number. The text after such a colon may be a password whose `@` is missing. The colons of an IPv6 address don't match. */
 const COLON_WITHOUT_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
 /** Matches `host:port`, which is an address although it has no scheme. */
 const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
-/**
- * Matches a path in a file system or an S3 bucket, where `@` is no sign of a login. A value with `:/` doesn't
- * match: it is a URL with a missing slash.
- */
-const PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
+/** Matches a path in a file system or an S3 bucket, where `@` doesn't indicate credentials. A value with `:/` doesn't match, because it is probably a URL with a missing slash. */
+const FILE_OR_S3_PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
 /**
  * Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a
  * later `@`.
@@ -27,7 +19,7 @@ const LOGIN_IN_SENTENCE = /(?<=")[^"\s:]*:[^"]*@[^"]*(?=")|(?<![^\s"'`=(])[^\s"'
  * Matches a host name or an IP address, with or without a port. An IPv6 address needs brackets only before a
  * port.
  */
-const SERVER =
+const SERVER_ADDRESS_PATTERN =
   /^(?:(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+(?:%\w+)?\])(?::(\d{1,5}))?|(?=.*::|(?:.*:){7})[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/?$/iu;
 
 export interface SplitAddress {
@@ -37,20 +29,17 @@ export interface SplitAddress {
   readonly login: string | undefined;
 }
 
-/** Takes the login out of one address of a server. A host has no `@`, so the login ends at the last one. */
+/** Splits a server address into its credentials (`USER:PASSWORD`) and the rest. A host name can't contain `@`, so the credentials end at the last `@`. */
 export function splitLogin(text: string): SplitAddress {
   const scheme = SCHEME.exec(text)?.[0] ?? "";
-  const end = text.lastIndexOf("@");
-  if (end < 0) return { address: text, login: undefined };
-  return { address: scheme + text.slice(end + 1), login: text.slice(scheme.length, end) };
+  const atSignIndex = text.lastIndexOf("@");
+  if (atSignIndex < 0) return { address: text, login: undefined };
+  return { address: scheme + text.slice(atSignIndex + 1), login: text.slice(scheme.length, atSignIndex) };
 }
 
-/**
- * True for `[SCHEME://][LOGIN@]HOST[:PORT]`. Never show an address for which this is false: nobody can tell
- * which part of it is a password.
- */
+/** True if the text has the form `[SCHEME://][LOGIN@]HOST[:PORT]`. Never display an address that fails this check, because any part of it could be a password. */
 export function isServerAddress(text: string): boolean {
-  const match = SERVER.exec(splitLogin(text).address.replace(SCHEME, "").trim());
+  const match = SERVER_ADDRESS_PATTERN.exec(splitLogin(text).address.replace(SCHEME, "").trim());
   return match !== null && Number(match[1] ?? 0) <= 65_535;
 }
 
@@ -68,7 +57,7 @@ export function hideQuotedCredentials(sentence: string): string {
 }
 
 function redactAddress(value: string): string {
-  if (PATH.test(value)) return value;
+  if (FILE_OR_S3_PATH.test(value)) return value;
   const scheme = SCHEME.exec(value)?.[0] ?? "";
   const afterScheme = value.slice(scheme.length);
   const beforeQuery = afterScheme.split(/[?#]/, 1)[0]!;

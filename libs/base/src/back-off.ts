@@ -1,7 +1,7 @@
 export interface BackOffOptions {
   /** The delay after the first failure, in milliseconds. */
   readonly firstMs: number;
-  /** No later delay is longer than this, unless the first one is. */
+  /** The upper limit of the delay, in milliseconds. If `firstMs` is higher, `firstMs` is the limit. */
   readonly maxMs: number;
   /** Each delay is this many times as long as the one before. Default: 2. */
   readonly factor?: number;

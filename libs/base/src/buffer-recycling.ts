@@ -1,6 +1,6 @@
-type Recycle = (memory: ArrayBuffer) => void;
+type RecycleCallback = (memory: ArrayBuffer) => void;
 
-const recyclers = new WeakMap<ArrayBufferLike, Recycle>();
+const recycleCallbacksByBuffer = new WeakMap<ArrayBufferLike, RecycleCallback>();
 
 /**
  * Registers a callback that recycles the buffer of `bytes` when its last user releases it. Allocating a new
@@ -8,16 +8,13 @@ const recyclers = new WeakMap<ArrayBufferLike, Recycle>();
  *
  * @param recycle Called at most once. It is not called if the buffer is never released, which does no harm.
  */
-export function recycleOnRelease(bytes: Uint8Array, recycle: Recycle): void {
-  recyclers.set(bytes.buffer, recycle);
+export function recycleOnRelease(bytes: Uint8Array, recycle: RecycleCallback): void {
+  recycleCallbacksByBuffer.set(bytes.buffer, recycle);
 }
 
-/**
- * Prevents a buffer from being recycled. Call it when the buffer gets several users, and none of them knows
- * whether it is the last.
- */
+/** Prevents a buffer from being recycled. Call this when several users share the buffer, and none of them knows whether it is the last user. */
 export function preventRecycling({ buffer }: Uint8Array): void {
-  recyclers.delete(buffer);
+  recycleCallbacksByBuffer.delete(buffer);
 }
 
 /**
@@ -25,16 +22,13 @@ export function preventRecycling({ buffer }: Uint8Array): void {
  * user of the bytes may call this.
  */
 export function releaseBuffer({ buffer }: Uint8Array): void {
-  const recycle = recyclers.get(buffer);
+  const recycle = recycleCallbacksByBuffer.get(buffer);
   if (recycle === undefined) return;
-  recyclers.delete(buffer);
+  recycleCallbacksByBuffer.delete(buffer);
   recycle(buffer as ArrayBuffer);
 }
 
-/**
- * Returns a callback for a socket's write that releases the buffer of `bytes`. It doesn't do so after an
- * error, because the socket may still read the buffer then.
- */
+/** Returns a callback for `socket.write` that releases the buffer of `bytes`. After a write error the buffer is not released, because the socket may still read it. */
 export function releaseWhenSent(bytes: Uint8Array): (error?: Error | null) => void {
   return (error) => void (error == null && releaseBuffer(bytes));
 }

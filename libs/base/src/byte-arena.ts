@@ -17,17 +17,17 @@ export const UNPOOLED_ALLOCATOR: Allocator = { allocate: (length) => new Uint8Ar
  */
 export class ByteArena implements Allocator {
   #chunk = EMPTY_BYTES;
-  #used = 0;
+  #usedBytes = 0;
 
   allocate(length: number): Uint8Array {
     if (length > CHUNK_BYTES / 4) return new Uint8Array(length);
-    if (this.#used + length > this.#chunk.length) {
+    if (this.#usedBytes + length > this.#chunk.length) {
       this.#chunk = new Uint8Array(CHUNK_BYTES);
-      this.#used = 0;
+      this.#usedBytes = 0;
     }
-    const start = this.#used;
-    this.#used += length;
-    return this.#chunk.subarray(start, this.#used);
+    const start = this.#usedBytes;
+    this.#usedBytes += length;
+    return this.#chunk.subarray(start, this.#usedBytes);
   }
 
   copy(bytes: Uint8Array): Uint8Array {

@@ -1,7 +1,4 @@
-/**
- * Compares unsigned bytes: negative, zero or positive if `a` comes before, equals or comes after `b`. All
- * keys are ordered this way.
- */
+/** Compares two byte strings lexicographically, as unsigned bytes. The result is negative, zero or positive if `a` sorts before, equal to or after `b`. All keys are ordered this way. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
 }
@@ -12,15 +9,12 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/**
- * Copies bytes that must outlive their buffer, which may be reused. `slice` won't do: it doesn't copy a
- * `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`.
- */
+/** Copies bytes that must outlive their buffer, which may be reused. `slice` is not enough, because it doesn't copy a `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`. */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return Buffer.from(bytes);
 }
 
-/** Joins the parts into new memory, never from a shared pool. */
+/** Concatenates byte arrays into newly allocated memory, which never comes from Node's shared buffer pool. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -35,18 +29,18 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
 
 /** The smallest byte string after `key`: `key` with a zero byte appended. */
 export function successorOf(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
+  const nextKey = new Uint8Array(key.length + 1);
+  nextKey.set(key);
+  return nextKey;
 }
 
 /** Returns the first key after all keys with this prefix, or `undefined` if no key comes after them. */
 export function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
   const length = prefix.findLastIndex((byte) => byte < 0xff) + 1;
   if (length === 0) return undefined;
-  const after = new Uint8Array(prefix.subarray(0, length));
-  after[length - 1]! += 1;
-  return after;
+  const firstKeyAfterPrefix = new Uint8Array(prefix.subarray(0, length));
+  firstKeyAfterPrefix[length - 1]! += 1;
+  return firstKeyAfterPrefix;
 }
 
 export function utf8(text: string): Uint8Array {
@@ -77,21 +71,12 @@ export function bytesToHex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
 
-/**
- * Chunks up to this size are merged, because the object of a smaller chunk costs more memory than its bytes.
- */
+/** Received chunks are merged up to this size, because the JavaScript object of a smaller chunk takes more memory than its bytes. */
 const SMALL_CHUNK_BYTES = 1024;
-/**
- * The merged chunks. Their buffers have spare capacity, without which each further byte would copy the whole
- * chunk again.
- */
+/** The chunks that resulted from a merge. Their buffers have spare capacity, so that appending a byte doesn't copy the whole chunk again. */
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/**
- * Merges or copies the last of `chunks`, so that it takes little memory while the rest of a message arrives.
- * The sender controls the sizes: a chunk may be one byte, and may still keep a whole read buffer of the
- * socket alive.
- */
+/** Merges or copies the last of `chunks`, so that the chunk takes little memory while the rest of a message arrives. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and still keep a whole read buffer of the socket alive. */
 export function compactLastChunk(chunks: Uint8Array[]): void {
   const previous = chunks.at(-2);
   const last = chunks.at(-1);

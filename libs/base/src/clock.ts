@@ -1,7 +1,7 @@
 /** A monotonic timestamp from a `Clock`, in milliseconds. It is never wall-clock time. */
 export type Instant = number;
 
-/** Monotonic time and timers, passed to all code that waits. Pure cores don't use it. */
+/** Monotonic time and timers. A clock is injected into all code that waits. The deterministic state machines ("pure cores") don't use one. */
 export interface Clock {
   /** Milliseconds since an arbitrary start. Never goes back, and isn't wall-clock time. */
   now(): number;
@@ -10,7 +10,7 @@ export interface Clock {
 }
 
 export interface Timer {
-  /** Idempotent. Does nothing after the task has run. */
+  /** Cancels the timer. This is idempotent, and does nothing after the task has run. */
   cancel(): void;
 }
 

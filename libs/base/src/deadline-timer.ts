@@ -1,9 +1,6 @@
 import type { Clock, Instant, Timer } from "./clock";
 
-/**
- * One timer for any number of deadlines. It calls back at the earliest of them and forgets the others, so the
- * callback looks for expired items and sets the next deadline.
- */
+/** A single timer for any number of deadlines. The timer fires at the earliest deadline and forgets the others. So the callback must look for expired items, and set the next deadline. */
 export class DeadlineTimer {
   #timer: Timer | undefined;
   #dueAt: Instant = Infinity;
@@ -18,11 +15,11 @@ export class DeadlineTimer {
    * deadlines share a callback.
    */
   fireBy(deadline: Instant, spacingMs = 0): void {
-    const due = Math.max(deadline, this.clock.now() + spacingMs);
-    if (due >= this.#dueAt) return;
+    const dueAt = Math.max(deadline, this.clock.now() + spacingMs);
+    if (dueAt >= this.#dueAt) return;
     this.#timer?.cancel();
-    this.#dueAt = due;
-    this.#timer = this.clock.setTimer(due - this.clock.now(), () => {
+    this.#dueAt = dueAt;
+    this.#timer = this.clock.setTimer(dueAt - this.clock.now(), () => {
       this.#dueAt = Infinity;
       this.#timer = undefined;
       this.onExpiry();

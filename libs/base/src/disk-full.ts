@@ -1,6 +1,6 @@
 import { hasErrorCode } from "./error-codes";
 
-/** Error codes of the system and of the storage libraries. */
+/** The error codes for a full disk, from the operating system and from the storage libraries. */
 const DISK_FULL_CODES: readonly unknown[] = ["ENOSPC", "EDQUOT", "storage-full"];
 
 /** True if the cause of the error is a full disk or a used-up disk quota. */

@@ -1,7 +1,4 @@
-/**
- * The fields of an error, including those that nest other errors. Classes aren't checked, because errors from
- * other threads are copies.
- */
+/** The fields of an error, including the fields that hold nested errors. Errors are recognized by these fields instead of `instanceof`, because errors from other threads are plain copies. */
 interface ErrorFields {
   readonly name?: unknown;
   readonly message?: unknown;
@@ -18,8 +15,8 @@ interface ErrorFields {
 }
 
 /** Node's `rmSync` gives most failures no code, and a message that matches this pattern. */
-const UNKNOWN_TO_NODE = /^, Unknown error: /;
-const CODES_BY_TEXT: Readonly<Record<string, string>> = {
+const UNKNOWN_RM_ERROR_PATTERN = /^, Unknown error: /;
+const ERROR_CODES_BY_MESSAGE: Readonly<Record<string, string>> = {
   "Read-only file system": "EROFS",
   "No space left on device": "ENOSPC",
   "Disk quota exceeded": "EDQUOT",
@@ -30,14 +27,14 @@ const CODES_BY_TEXT: Readonly<Record<string, string>> = {
  * own classes already include the cause in their message.
  */
 const GENERIC_ERROR_NAMES: readonly unknown[] = ["Error", "TypeError"];
-/** How deep nested errors are followed. A chain of causes may be circular. */
-const DEPTH_MAX = 8;
+/** The maximum depth to which nested errors are followed. The limit is needed because a chain of causes may be circular. */
+const ERROR_NESTING_DEPTH_MAX = 8;
 
 /** True if the error, or an error nested in it, has one of these codes. */
 export function hasErrorCode(error: unknown, codes: readonly unknown[], depth = 0): boolean {
-  if (!isObject(error) || depth > DEPTH_MAX) return false;
+  if (!isObject(error) || depth > ERROR_NESTING_DEPTH_MAX) return false;
   const nested = [error.cause, ...nestedErrors(error)];
-  return codes.includes(codeOf(error)) || nested.some((inner) => hasErrorCode(inner, codes, depth + 1));
+  return codes.includes(codeOf(error)) || nested.some((nestedError) => hasErrorCode(nestedError, codes, depth + 1));
 }
 
 /** Returns a one-line message for any thrown value, including the messages of nested errors. */
@@ -45,10 +42,7 @@ export function messageOf(error: unknown): string {
   return describeError(error, 0);
 }
 
-/**
- * Converts a thrown value to the error to report. If the cleanup after a failure has failed too, the result
- * is the original failure, with its class and code. Its message is extended as by `messageOf`.
- */
+/** Converts a thrown value to the error to report. If a cleanup failed after an earlier failure (a `SuppressedError`), the result is the earlier failure, with its class and code. The message is extended with the messages of nested errors, as `messageOf` does. */
 export function asError(thrown: unknown): Error {
   let original = thrown;
   while (isObject(original) && "suppressed" in original) original = original.suppressed;
@@ -62,19 +56,19 @@ export function asError(thrown: unknown): Error {
 
 function describeError(error: unknown, depth: number): string {
   if (!isObject(error) || typeof error.message !== "string") return String(error);
-  if (depth > DEPTH_MAX) return error.message;
-  const parts = nestedErrors(error).map((part) => describeError(part, depth + 1));
-  if ("suppressed" in error) return joinMessages(parts, "; cleaning up failed, too: ");
-  const ownMessage = error.message.replace(UNKNOWN_TO_NODE, "Cannot remove: ");
+  if (depth > ERROR_NESTING_DEPTH_MAX) return error.message;
+  const nestedMessages = nestedErrors(error).map((part) => describeError(part, depth + 1));
+  if ("suppressed" in error) return joinMessages(nestedMessages, "; cleaning up failed, too: ");
+  const ownMessage = error.message.replace(UNKNOWN_RM_ERROR_PATTERN, "Cannot remove: ");
   const hasCause = GENERIC_ERROR_NAMES.includes(error.name) && error.cause !== undefined;
-  const inner = hasCause ? describeError(error.cause, depth + 1) : joinMessages(parts, "; ");
-  return joinMessages([ownMessage, inner], ": ") || String(error.code ?? error.name);
+  const nestedText = hasCause ? describeError(error.cause, depth + 1) : joinMessages(nestedMessages, "; ");
+  return joinMessages([ownMessage, nestedText], ": ") || String(error.code ?? error.name);
 }
 
-/** Joins messages, and leaves out each one that an earlier message already contains. */
+/** Joins messages, but skips a message that an earlier message already contains. */
 function joinMessages(texts: readonly string[], separator: string): string {
   return texts.reduce(
-    (all, text) => (all.includes(text) ? all : all === "" ? text : all + separator + text),
+    (joined, text) => (joined.includes(text) ? joined : joined === "" ? text : joined + separator + text),
     "",
   );
 }
@@ -86,7 +80,7 @@ function nestedErrors(error: ErrorFields): readonly unknown[] {
 
 function codeOf({ code, message }: ErrorFields): unknown {
   if (code !== "") return code;
-  return Object.entries(CODES_BY_TEXT).find(([text]) => String(message).includes(text))?.[1] ?? code;
+  return Object.entries(ERROR_CODES_BY_MESSAGE).find(([text]) => String(message).includes(text))?.[1] ?? code;
 }
 
 function isObject(value: unknown): value is ErrorFields {

@@ -18,10 +18,7 @@ const MAGIC_NUMBERS: readonly (readonly [offset: number, magic: string, kind: st
   [16, "\xed\xda\x0c\xed", "a snapshot or database of etcd"],
 ];
 
-/**
- * Detects a well-known file type by its magic number, and returns its name, such as "a gzip archive". Errors
- * use it to tell a user who gave the wrong file.
- */
+/** Detects a well-known file type by its magic number, and returns a description such as "a gzip archive". Error messages include the description when a user has passed the wrong file. */
 export function detectFileKind(bytes: Uint8Array): string | undefined {
   const head = binaryString(bytes.subarray(0, FILE_HEAD_BYTES));
   return MAGIC_NUMBERS.find(([offset, magic]) => head.startsWith(magic, offset))?.[2];
@@ -31,9 +28,9 @@ export function detectFileKind(bytes: Uint8Array): string | undefined {
  * Detects the encoding of a text file. UTF-16 is recognized by its byte order mark, or by the zero byte of a
  * leading ASCII character.
  */
-export function detectTextEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
+export function detectTextEncoding([firstByte, secondByte]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
+  if ((firstByte === 0xff && secondByte === 0xfe) || (firstByte !== 0 && secondByte === 0)) return "utf-16le";
+  if ((firstByte === 0xfe && secondByte === 0xff) || (firstByte === 0 && secondByte !== 0)) return "utf-16be";
   return "utf-8";
 }
 

@@ -6,10 +6,10 @@ export interface HeapItem {
 
 /** A binary heap. Each change is O(log size). */
 export class Heap<T extends HeapItem> {
-  /** `items[0]` comes before all others. */
+  /** The items in heap order. `items[0]` is the item that sorts first. */
   readonly items: T[] = [];
 
-  /** @param isBefore Must break ties, so that the order never depends on the history of the heap. */
+  /** @param isBefore The ordering of items. It must break ties, so that the order never depends on the sequence of earlier heap operations. */
   constructor(private readonly isBefore: (a: T, b: T) => boolean) {}
 
   /** Adds the item, or repositions it after its priority has changed. */
@@ -17,7 +17,7 @@ export class Heap<T extends HeapItem> {
     this.#sift(item, item.heapIndex < 0 ? this.items.push(item) - 1 : item.heapIndex);
   }
 
-  /** Does nothing if the item is not in the heap. */
+  /** Removes the item. Does nothing if the item is not in the heap. */
   delete(item: T): void {
     if (item.heapIndex < 0) return;
     const last = this.items.pop()!;
@@ -25,10 +25,10 @@ export class Heap<T extends HeapItem> {
     item.heapIndex = -1;
   }
 
-  /** Sifts the item up or down from the index `from`, until the heap is in order. */
-  #sift(item: T, from: number): void {
+  /** Sifts the item up or down from the index `startIndex`, until the heap is in order. */
+  #sift(item: T, startIndex: number): void {
     const { items, isBefore } = this;
-    let index = from;
+    let index = startIndex;
     while (index > 0 && isBefore(item, items[(index - 1) >> 1]!)) index = this.#move((index - 1) >> 1, index);
     for (let child = index * 2 + 1; child < items.length; child = index * 2 + 1) {
       if (child + 1 < items.length && isBefore(items[child + 1]!, items[child]!)) child += 1;

@@ -16,11 +16,8 @@ export const ROUND_TRIP_SECONDS: readonly number[] = exponentialBuckets(0.0001, 
 
 /** A histogram with fixed buckets. An observation costs a linear search and two additions. */
 export class Histogram {
-  /**
-   * The count of each bucket, not cumulative, and then the sum of all values. The last bucket has no upper
-   * bound.
-   */
-  readonly #cells: Float64Array;
+  /** The histogram's data: the non-cumulative count of each bucket, followed by the sum of all observed values. The last bucket has no upper bound. */
+  readonly #countsAndSum: Float64Array;
 
   /** Returns the length of the `cells` array that a histogram with these bounds needs. */
   static cellCount(bounds: readonly number[]): number {
@@ -40,25 +37,25 @@ export class Histogram {
       "bounds of a histogram rise",
       { bounds },
     );
-    this.#cells = cells;
+    this.#countsAndSum = cells;
   }
 
   observe(value: number): void {
     let bucket = 0;
     while (bucket < this.bounds.length && value > this.bounds[bucket]!) bucket += 1;
-    this.#cells[bucket]! += 1;
-    this.#cells[this.bounds.length + 1]! += value;
+    this.#countsAndSum[bucket]! += 1;
+    this.#countsAndSum[this.bounds.length + 1]! += value;
   }
 
   get counts(): readonly number[] {
-    return [...this.#cells.subarray(0, this.bounds.length + 1)];
+    return [...this.#countsAndSum.subarray(0, this.bounds.length + 1)];
   }
 
   get sum(): number {
-    return this.#cells[this.bounds.length + 1]!;
+    return this.#countsAndSum[this.bounds.length + 1]!;
   }
 }
 
-function exponentialBuckets(first: number, count: number): number[] {
-  return Array.from({ length: count }, (_, index) => first * 2 ** index);
+function exponentialBuckets(firstBound: number, count: number): number[] {
+  return Array.from({ length: count }, (_, index) => firstBound * 2 ** index);
 }

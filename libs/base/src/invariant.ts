@@ -1,7 +1,4 @@
-/**
- * An error that only a bug can cause. Never catch it to continue: a wrong replica is worse than a missing
- * one.
- */
+/** An error that only a bug can cause. Never catch this error to continue: a replica with wrong data is worse than a crashed replica. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
   readonly code = "invariant";
@@ -34,8 +31,8 @@ export function assertNever(value: never): never {
 }
 
 function formatDetails(details: Readonly<Record<string, unknown>>): string {
-  const parts = Object.entries(details).map(([key, value]) => `${key}=${formatValue(value)}`);
-  return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
+  const keyValueTexts = Object.entries(details).map(([key, value]) => `${key}=${formatValue(value)}`);
+  return keyValueTexts.length === 0 ? "" : ` (${keyValueTexts.join(", ")})`;
 }
 
 function formatValue(value: unknown): string {

@@ -1,7 +1,4 @@
-/**
- * A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must try
- * {@link ParcelKind.unpack} before it reads the message's bytes.
- */
+/** A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must call {@link ParcelKind.unpack} first, and read the message's bytes only if that returns nothing. */
 export interface Parcel {
   readonly kind: { encode(value: unknown): Uint8Array };
   readonly value: unknown;
@@ -11,7 +8,7 @@ export type Payload = Uint8Array | Parcel;
 
 /** Packs and unpacks the lazily encoded payloads of one message type. */
 export class ParcelKind<Value> {
-  /** @param encode Must return new bytes. */
+  /** @param encode Serializes a value. It must return newly allocated bytes. */
   constructor(readonly encode: (value: Value) => Uint8Array) {}
 
   /** @param value Must never change afterwards, because a receiver in this process gets the same object. */
@@ -19,12 +16,7 @@ export class ParcelKind<Value> {
     return { kind: this, value };
   }
 
-  /**
-   * Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as
-   * bytes.
-   *
-   * @returns `undefined` if the message has come as bytes.
-   */
+  /** Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as bytes. */
   unpack({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
     return parcel?.kind === this ? (parcel.value as Value) : undefined;
   }

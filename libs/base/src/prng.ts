@@ -1,7 +1,4 @@
-/**
- * A source of pseudo-random numbers that are the same for the same seed. It is the only randomness in a pure
- * core.
- */
+/** A seeded pseudo-random number generator. The deterministic state machines ("pure cores") get all their randomness from such a generator. */
 export interface Prng {
   /** The next 32 bits, 0 to 2^32-1. */
   next(): number;

@@ -1,7 +1,4 @@
-/**
- * The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's agents only the
- * result, because they don't support CIDR ranges.
- */
+/** The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's HTTP agents only the chosen proxy, because Node's agents don't support CIDR ranges in `NO_PROXY`. */
 
 export interface Proxies {
   readonly HTTP_PROXY?: string;
@@ -17,7 +14,7 @@ interface IpAddress {
 }
 
 /** Loopback hosts are never proxied, because a proxy would resolve them to its own machine. */
-const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
+const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 /**
  * Reads the proxy variables as curl and the AWS tools do; `undefined` if they name no proxy.
@@ -40,25 +37,22 @@ export function readProxySettings(
     else warn(`${name} is ignored for ${purpose}, because it is no address such as http://host:port`);
   }
   if (Object.keys(proxies).length === 0) return undefined;
-  const exempt =
+  const noProxyEntries =
     readVariable("NO_PROXY")
       .toLowerCase()
       .match(/[^\s,]+/g) ?? [];
-  return { ...proxies, exempt: [...LOOPBACK, ...exempt] };
+  return { ...proxies, exempt: [...LOOPBACK_HOSTS, ...noProxyEntries] };
 }
 
-/**
- * Returns the proxy that requests to `url` go through, if any. As in curl and Go, a name is not resolved to
- * compare it with a range.
- */
+/** Returns the proxy that requests to `url` go through, if any. As in curl and Go, a host name is not resolved to compare it with the IP ranges in `NO_PROXY`. */
 export function proxyFor(url: string, proxies: Proxies | undefined): string | undefined {
   if (proxies === undefined) return undefined;
   const { protocol, hostname, port } = new URL(url);
   const isSecure = protocol === "https:";
   const address = parseIpAddress(hostname);
-  const isExempt = proxies.exempt.some((entry) => {
-    const [, host = entry, onlyPort] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
-    if (onlyPort !== undefined && onlyPort !== (port || (isSecure ? "443" : "80"))) return false;
+  const isExempt = proxies.exempt.some((noProxyEntry) => {
+    const [, host = noProxyEntry, exemptPort] = /^(\[.*\]|[^:]*):(\d+)$/.exec(noProxyEntry) ?? [];
+    if (exemptPort !== undefined && exemptPort !== (port || (isSecure ? "443" : "80"))) return false;
     if (host === "*") return true;
     return address === undefined ? isInDomain(hostname, host) : isInRange(address, host);
   });
@@ -76,21 +70,22 @@ function isInDomain(name: string, domain: string): boolean {
 }
 
 /**
- * @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no
- *   address.
+ * Whether an IP address lies in a range from `NO_PROXY`.
+ *
+ * @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, or the same forms with IPv6. Any other text matches no address.
  */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
-  const [, from = "", length = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
+  const [, from = "", prefixLength = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
   const first = parseIpAddress(from);
   const last = parseIpAddress(to);
-  if (first?.bits !== bits || last?.bits !== bits || Number(length) > bits) return false;
-  const hostBits = BigInt(bits - Number(length));
+  if (first?.bits !== bits || last?.bits !== bits || Number(prefixLength) > bits) return false;
+  const hostBits = BigInt(bits - Number(prefixLength));
   return value >> hostBits >= first.value >> hostBits && value >> hostBits <= last.value >> hostBits;
 }
 
 function parseIpAddress(text: string): IpAddress | undefined {
   const isV4 = /^\d+(?:\.\d+){3}$/.test(text);
-  // The parser of URLs checks the address, and leaves only one of its spellings.
+  // The URL parser validates the address, and normalizes its spelling.
   const host = URL.parse(`http://${isV4 || text.startsWith("[") ? text : `[${text}]`}`)?.hostname;
   if (host === undefined) return undefined;
   if (isV4) return { bits: 32, value: host.split(".").reduce((all, part) => all * 256n + BigInt(part), 0n) };

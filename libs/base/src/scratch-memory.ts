@@ -1,6 +1,6 @@
 import type { Allocator } from "./byte-arena";
 
-/** The longest array that is reused. Longer arrays are rare, and are allocated for each call. */
+/** The maximum length of a scratch array that is reused. Longer arrays are rare, and are allocated for each call. */
 const REUSED_BYTES_MAX = 1024;
 
 /**
@@ -8,10 +8,10 @@ const REUSED_BYTES_MAX = 1024;
  * undefined. Allocating a new array for each row would cost more than filling it.
  */
 export class ScratchMemory implements Allocator {
-  readonly #arrays: Uint8Array[] = [];
+  readonly #arraysByLength: Uint8Array[] = [];
 
   allocate(length: number): Uint8Array {
     if (length > REUSED_BYTES_MAX) return new Uint8Array(length);
-    return (this.#arrays[length] ??= new Uint8Array(length));
+    return (this.#arraysByLength[length] ??= new Uint8Array(length));
   }
 }

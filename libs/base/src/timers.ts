@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "./clock";
 
-/** The longest delay that Node's timers support: 24.8 days. A longer one fires at once. */
+/** The longest delay that Node's timers support: 2^31-1 ms, or 24.8 days. A timer with a longer delay fires at once. */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
@@ -13,7 +13,7 @@ export function startTimer(delayMs: number, task: () => void): Timer {
   return { cancel: () => clearTimeout(handle) };
 }
 
-/** Resolves `delayMs` milliseconds from now, by `clock` or else by the system's time. Any delay works. */
+/** Resolves `delayMs` milliseconds from now, measured by `clock` or else by the system's timers. The delay may exceed Node's limit of 24.8 days. */
 export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise<void> {
   return new Promise((resolve) => {
     if (clock === undefined) startTimer(delayMs, resolve);
@@ -21,20 +21,13 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
   });
 }
 
-/**
- * Runs `task` once, when the clock reaches a multiple of `intervalMs`: after 0.5 to 1.5 intervals. This
- * coalesces timers, so that a thread wakes once for all tasks with this interval. Waking up costs more than
- * most of these tasks.
- */
+/** Runs `task` once, when the clock reaches a multiple of `intervalMs`, which is 0.5 to 1.5 intervals from now. This coalesces timers, so that a thread wakes only once for all tasks with the same interval. Waking the thread costs more than most of these tasks. */
 export function setAlignedTimer(clock: Clock, intervalMs: number, task: () => void): Timer {
   const now = clock.now();
   return clock.setTimer(Math.ceil(Math.ceil(now / intervalMs + 0.5) * intervalMs - now), task);
 }
 
-/**
- * Runs `task` at each multiple of `intervalMs` until it is cancelled; see {@link setAlignedTimer}. Runs that
- * a pause of the process has missed are not made up.
- */
+/** Runs `task` at each multiple of `intervalMs` until it is cancelled; see {@link setAlignedTimer}. Runs that were missed while the process was paused are skipped. */
 export function setAlignedInterval(clock: Clock, intervalMs: number, task: () => void): Timer {
   const tick = (): void => {
     timer = setAlignedTimer(clock, intervalMs, tick);
@@ -44,10 +37,10 @@ export function setAlignedInterval(clock: Clock, intervalMs: number, task: () =>
   return { cancel: () => timer.cancel() };
 }
 
-/** Waits in steps that Node's timers support. */
+/** Starts a timer whose delay exceeds Node's limit, by chaining several shorter timers. */
 function startLongTimer(delayMs: number, task: () => void): Timer {
-  const end = performance.now() + delayMs;
-  const next = (): Timer => startTimer(end - performance.now(), task);
-  let timer: Timer = startTimer(NODE_DELAY_MS_MAX, () => (timer = next()));
+  const dueAt = performance.now() + delayMs;
+  const startRemainingTimer = (): Timer => startTimer(dueAt - performance.now(), task);
+  let timer: Timer = startTimer(NODE_DELAY_MS_MAX, () => (timer = startRemainingTimer()));
   return { cancel: () => timer.cancel() };
 }

@@ -14,16 +14,13 @@ export interface BlobInfo {
 }
 
 export interface WriteOptions {
-  /**
-   * Set if the name is random and latency matters. A remote store then doesn't check whether the blob exists,
-   * and may hedge the request. The `modifiedAt` that it returns may come from this machine's clock.
-   */
+  /** Set if the blob name is random and latency matters. A remote store then doesn't check whether the blob exists, and may hedge the request (send a duplicate if it is slow). The returned `modifiedAt` may come from this machine's clock. */
   readonly isUrgent?: boolean;
 }
 
-/** Hints that save a remote store work. A store may ignore them, and list more. */
+/** Hints that let a remote store do less work for a listing. A store may ignore the hints, and list more blobs than needed. */
 export interface ListHints {
-  /** Only the blobs with later names are needed. */
+  /** Only the blobs whose names sort after this name are needed. */
   readonly startAfter?: string | undefined;
   /**
    * If set, the store may call this for each directory right below the prefix, instead of listing the blobs
@@ -38,7 +35,7 @@ export interface ListHints {
  * method refuses other names with a `BlobNameError`.
  */
 export interface BlobStore extends AsyncDisposable {
-  /** The location for messages, without credentials. */
+  /** The store's location for use in messages, without credentials. */
   readonly location: string;
 
   /**
@@ -63,7 +60,7 @@ export interface BlobStore extends AsyncDisposable {
    * Reads a blob in chunks that the caller may keep. Leaving the loop ends the read.
    *
    * @throws {BlobMissingError} There is no blob with this name.
-   * @throws {BlobUnreadableError} The store refuses this blob, and may well give others.
+   * @throws {BlobUnreadableError} The store refuses to deliver this blob. Other blobs may be readable.
    * @throws {BlobStoreError} The blob can't be read.
    */
   read(name: string): AsyncIterable<Uint8Array>;
@@ -81,15 +78,14 @@ export interface BlobStore extends AsyncDisposable {
     hints?: ListHints,
   ): AsyncIterable<BlobInfo>;
 
-  /** Succeeds also if there is no such blob. */
+  /** Deletes a blob. Deleting a blob that doesn't exist is not an error. */
   delete(name: string): Promise<void>;
 
   /**
-   * Deletes the unfinished blobs of dead writers in a directory if they are older than `ageMs`.
+   * Deletes the unfinished blobs that crashed writers left in a directory, if the blobs are older than `ageMs`.
    *
-   * @param directory The first segment of their names.
-   * @param isOwn True if the caller makes a blob with this name, or with this name as its directory. Others
-   *   are not touched.
+   * @param directory The first path segment of the blobs' names.
+   * @param isOwn Returns true for the blob and directory names that the caller creates. Other names are not touched.
    * @returns The number of deleted files.
    */
   sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number>;
@@ -99,26 +95,23 @@ export interface BlobStore extends AsyncDisposable {
 export interface UnopenedBlobStore {
   /** See {@link BlobStore.location}. */
   readonly location: string;
-  /**
-   * Names the same store for a process with another working directory or other settings. It holds no
-   * credentials.
-   */
+  /** An absolute address of the store, which also works for a process with another working directory or other settings. The address holds no credentials. */
   readonly address: string;
-  /** Like {@link BlobStore.retryReason}, and it also covers the requests of `open`. */
+  /** Why a request that is still being retried has failed. Unlike {@link BlobStore.retryReason}, this also covers the requests that `open` makes. */
   readonly retryReason?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;
 }
 
-const CHARACTERS_MAX = 512;
-const SEGMENTS_MAX = 8;
-const SEGMENT = "[A-Za-z0-9_-][A-Za-z0-9._-]*";
-const NAME = new RegExp(`^${SEGMENT}(/${SEGMENT}){0,${SEGMENTS_MAX - 1}}$`);
-/** A valid beginning of a name, which may end within a segment. */
-const PREFIX = new RegExp(`^(${SEGMENT}/){0,${SEGMENTS_MAX - 1}}(${SEGMENT})?$`);
+const NAME_LENGTH_MAX = 512;
+const PATH_SEGMENTS_MAX = 8;
+const PATH_SEGMENT_PATTERN = "[A-Za-z0-9_-][A-Za-z0-9._-]*";
+const BLOB_NAME_PATTERN = new RegExp(`^${PATH_SEGMENT_PATTERN}(/${PATH_SEGMENT_PATTERN}){0,${PATH_SEGMENTS_MAX - 1}}$`);
+/** Matches any prefix of a valid blob name. The prefix may end in the middle of a path segment. */
+const BLOB_PREFIX_PATTERN = new RegExp(`^(${PATH_SEGMENT_PATTERN}/){0,${PATH_SEGMENTS_MAX - 1}}(${PATH_SEGMENT_PATTERN})?$`);
 
 export function isBlobName(name: string): boolean {
-  return name.length <= CHARACTERS_MAX && NAME.test(name);
+  return name.length <= NAME_LENGTH_MAX && BLOB_NAME_PATTERN.test(name);
 }
 
 /** @throws {BlobNameError} */
@@ -128,5 +121,5 @@ export function checkBlobName(name: string): void {
 
 /** @throws {BlobNameError} No valid name begins with `prefix`. */
 export function checkBlobPrefix(prefix: string): void {
-  if (prefix.length > CHARACTERS_MAX || !PREFIX.test(prefix)) throw new BlobNameError(prefix);
+  if (prefix.length > NAME_LENGTH_MAX || !BLOB_PREFIX_PATTERN.test(prefix)) throw new BlobNameError(prefix);
 }

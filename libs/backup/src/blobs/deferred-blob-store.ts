@@ -1,10 +1,10 @@
 import type { BlobInfo, BlobStore, UnopenedBlobStore, WriteOptions } from "./blob-store";
 import { BlobStoreError } from "./errors";
 
-/** A store that may be unusable at first. Each use tries to open it, until that succeeds. */
+/** A blob store that is opened lazily, because it may be unreachable at first. Each operation tries to open the store, until one attempt succeeds. */
 export class DeferredBlobStore implements BlobStore {
   readonly location: string;
-  #opening: Promise<BlobStore> | undefined;
+  #openPromise: Promise<BlobStore> | undefined;
   #store: BlobStore | undefined;
   #isClosed = false;
 
@@ -23,10 +23,10 @@ export class DeferredBlobStore implements BlobStore {
   /** @throws {BlobStoreError} */
   open(): Promise<BlobStore> {
     if (this.#isClosed) return Promise.reject(new BlobStoreError(this.location, "the store was closed"));
-    return (this.#opening ??= this.unopened.open().then(
+    return (this.#openPromise ??= this.unopened.open().then(
       (store) => (this.#store = store),
       (error: unknown) => {
-        this.#opening = undefined;
+        this.#openPromise = undefined;
         throw error;
       },
     ));
@@ -52,9 +52,9 @@ export class DeferredBlobStore implements BlobStore {
     return await (await this.open()).sweep(ageMs, directory, isOwn);
   }
 
-  /** Doesn't wait for an attempt to open the store, because that may hang. */
+  /** Closes the store. This method doesn't wait for a pending attempt to open the store, because that attempt may hang. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    this.#opening?.then((store) => store[Symbol.asyncDispose]()).catch(() => undefined);
+    this.#openPromise?.then((store) => store[Symbol.asyncDispose]()).catch(() => undefined);
   }
 }

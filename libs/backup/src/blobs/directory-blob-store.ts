@@ -24,15 +24,12 @@ import { DirectoryListing } from "./directory-listing";
 import { tryChown, ownerOfNewBlob, makeOwnedDirectories, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
-/** The directory of blobs that are being written. No blob name begins with a dot. */
+/** The directory for blobs that are still being written. It can't collide with a blob, because no blob name begins with a dot. */
 const UNFINISHED_DIRECTORY = ".unfinished";
-/** The file of an unfinished blob: the first segment of its name and a UUID. */
-const UNFINISHED_FILE = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
-const READ_BYTES = 256 * 1024;
-/**
- * The error codes of file systems without hard links. Many network shares have none: SMB, FAT, and some NFS
- * servers.
- */
+/** Matches the file name of an unfinished blob: the top directory of the blob's name, a tilde, and a UUID. */
+const UNFINISHED_FILE_PATTERN = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const READ_CHUNK_BYTES = 256 * 1024;
+/** The error codes with which a file system refuses a hard link. SMB, FAT and some NFS servers don't support hard links. */
 const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EPERM",
   "ENOTSUP",
@@ -42,17 +39,14 @@ const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EACCES",
   "EMLINK",
 ];
-/**
- * The error codes of file systems that can't sync a directory. They, or their server, save its changes at
- * once.
- */
+/** The error codes of file systems that can't fsync a directory. Such file systems, or their servers, persist directory changes at once. */
 const NO_DIRECTORY_SYNC_CODES: readonly unknown[] = [
   ...["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF", "EISDIR", "EPERM", "EACCES"],
 ];
-/** How often creating a file is tried. A concurrent `delete` may remove its directory in between. */
+/** The maximum number of attempts to create a file. An attempt fails if a concurrent `delete` has just removed the file's empty directory. */
 const CREATE_ATTEMPTS = 10;
 
-/** Stores blobs as files of a directory. It doesn't follow symbolic links. */
+/** Stores blobs as files in a directory. The store doesn't follow symbolic links. */
 export class DirectoryBlobStore implements BlobStore {
   readonly hasNoDeleteMarkers = true;
 
@@ -62,15 +56,15 @@ export class DirectoryBlobStore implements BlobStore {
   ) {}
 
   /**
-   * Leaves a missing directory to the first write. It may be missing because a share is not mounted.
+   * Opens a store whose directory need not exist yet. The directory is created only by the first write, because it may be missing just because a network share is not mounted.
    *
-   * @param hardLink Replaced in tests, by one of a file system without hard links.
+   * @param hardLink Creates a hard link. Tests replace it to simulate a file system without hard links.
    * @throws {BlobStoreError}
    */
   static async open(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const root = resolve(path);
     try {
-      // This shows early that the directory can't be written.
+      // Check the write permission now, so that an unwritable directory is reported before the first backup.
       await access(root, constants.W_OK);
     } catch (error) {
       if (errnoCodeOf(error) === "ENOENT") return new DirectoryBlobStore(root, hardLink);
@@ -80,29 +74,29 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /**
-   * Creates nothing.
+   * Opens a store in an existing directory, and creates nothing.
    *
    * @throws {BlobStoreError} There is no such directory.
    */
   static async openExisting(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const root = resolve(path);
-    const info = await stat(root).catch((error: unknown) => {
-      const why = errnoCodeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
-      throw new BlobStoreError(root, why, error);
+    const rootStats = await stat(root).catch((error: unknown) => {
+      const reason = errnoCodeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
+      throw new BlobStoreError(root, reason, error);
     });
-    if (!info.isDirectory()) throw new BlobStoreError(root, "it is no directory");
+    if (!rootStats.isDirectory()) throw new BlobStoreError(root, "it is no directory");
     return new DirectoryBlobStore(root, hardLink);
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
     checkBlobName(name);
     const path = join(this.location, name);
-    const unfinished = join(this.location, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
+    const unfinishedPath = join(this.location, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
     const owner = await this.#withStoreError(() => ownerOfNewBlob(this.location, name, UNFINISHED_DIRECTORY));
-    const bytes = await this.#writeUnfinishedFile(unfinished, content, owner);
+    const bytes = await this.#writeUnfinishedFile(unfinishedPath, content, owner);
     try {
       return await this.#withStoreError(async () => {
-        await this.#publish(name, unfinished, owner);
+        await this.#publish(name, unfinishedPath, owner);
         await syncRenamedFile(path);
         await syncDirectories(this.location, dirname(path));
         const { mtimeMs } = await lstat(path);
@@ -112,21 +106,21 @@ export class DirectoryBlobStore implements BlobStore {
       if (errnoCodeOf((error as Error).cause) === "EEXIST") throw new BlobExistsError(name);
       throw error;
     } finally {
-      await rm(unfinished, { force: true });
+      await rm(unfinishedPath, { force: true });
     }
   }
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
-    const fail = async (error: unknown): Promise<never> => {
+    const throwReadError = async (error: unknown): Promise<never> => {
       throw await this.#toReadError(name, error);
     };
-    const file = await open(join(this.location, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(fail);
+    const file = await open(join(this.location, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(throwReadError);
     try {
       for (;;) {
         const { bytesRead, buffer } = await file
-          .read(Buffer.allocUnsafe(READ_BYTES), 0, READ_BYTES, null)
-          .catch(fail);
+          .read(Buffer.allocUnsafe(READ_CHUNK_BYTES), 0, READ_CHUNK_BYTES, null)
+          .catch(throwReadError);
         if (bytesRead === 0) return;
         yield buffer.subarray(0, bytesRead);
       }
@@ -149,7 +143,7 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(ignoreMissing);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
-      // Above the blob's own directory, the top directory stays: new blobs get its owner.
+      // Remove the directories that have become empty. If the top directory is not the blob's own directory, it stays, because new blobs take their owner from it.
       let directory = dirname(name);
       while (
         (await removeIfEmpty(this.location, join(this.location, directory))) &&
@@ -161,52 +155,51 @@ export class DirectoryBlobStore implements BlobStore {
 
   async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
     return await this.#withStoreError(async () => {
-      let swept = 0;
-      for (const path of await this.#olderThan(ageMs, UNFINISHED_DIRECTORY)) {
-        const file = basename(path);
+      let deletedCount = 0;
+      for (const path of await this.#listPathsOlderThan(ageMs, UNFINISHED_DIRECTORY)) {
+        const fileName = basename(path);
         if (
-          UNFINISHED_FILE.exec(file)?.groups!["folder"] !== directory &&
-          !isUnfinishedWithoutDirectory(file)
+          UNFINISHED_FILE_PATTERN.exec(fileName)?.groups!["folder"] !== directory &&
+          !isUnfinishedWithoutDirectory(fileName)
         )
           continue;
-        if (await unlink(path).then(() => true, ignoreFileError)) swept += 1;
+        if (await unlink(path).then(() => true, ignoreFileError)) deletedCount += 1;
       }
       // A process that died may have left empty directories.
-      for (const path of await this.#olderThan(ageMs, directory))
-        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.location, path))) swept += 1;
-      return swept;
+      for (const path of await this.#listPathsOlderThan(ageMs, directory))
+        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.location, path))) deletedCount += 1;
+      return deletedCount;
     });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /**
-   * Gives a complete file its name.
+   * Moves a completely written file to its final blob name.
    *
    * @throws An error with the code `EEXIST`, if there is a file with this name.
    */
-  async #publish(name: string, from: string, owner: Owner | undefined): Promise<void> {
-    const to = join(this.location, name);
+  async #publish(name: string, unfinishedPath: string, owner: Owner | undefined): Promise<void> {
+    const finalPath = join(this.location, name);
     try {
-      // Fails if the file exists, unlike `rename`.
-      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to));
+      // A hard link is used because, unlike `rename`, it fails if the target file exists.
+      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(unfinishedPath, finalPath));
     } catch (error) {
       if (!NO_HARD_LINK_CODES.includes(errnoCodeOf(error))) throw error;
     }
-    // Without hard links, a second file reserves the name. So nobody can create the blob between the check
-    // and `rename`.
-    const reservation = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
-    await (await createFile(reservation, owner)).close();
+    // On a file system without hard links, a lock file reserves the blob name. So no other writer can create the blob between the existence check and `rename`.
+    const reservationPath = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
+    await (await createFile(reservationPath, owner)).close();
     try {
-      if ((await lstat(to).catch(ignoreMissing)) !== undefined)
+      if ((await lstat(finalPath).catch(ignoreMissing)) !== undefined)
         throw Object.assign(new Error("the file exists"), { code: "EEXIST" });
-      await this.#createInDirectory(dirname(name), owner, () => rename(from, to));
+      await this.#createInDirectory(dirname(name), owner, () => rename(unfinishedPath, finalPath));
     } finally {
-      await rm(reservation, { force: true });
+      await rm(reservationPath, { force: true });
     }
   }
 
-  /** Errors of `content` are passed on. After any error the file is deleted. */
+  /** Writes the content to a temporary file, and returns its size. Errors of `content` are rethrown. After any error the file is deleted. */
   async #writeUnfinishedFile(
     path: string,
     content: AsyncIterable<Uint8Array>,
@@ -224,7 +217,7 @@ export class DirectoryBlobStore implements BlobStore {
       await this.#withStoreError(() => file.sync());
       await this.#withStoreError(() => file.close());
     } catch (error) {
-      // On a full share, closing fails too. The file must go all the same, or it would keep the share full.
+      // On a full network share, closing fails too. The file must still be deleted, or it would keep the share full.
       await file.close().catch(() => undefined);
       await rm(path, { force: true });
       throw error;
@@ -232,10 +225,7 @@ export class DirectoryBlobStore implements BlobStore {
     return bytes;
   }
 
-  /**
-   * Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then
-   * it is created again.
-   */
+  /** Creates the directory, and then calls `create` to make a file in it. A concurrent `delete` may remove the directory while it is still empty. In that case both steps are retried. */
   async #createInDirectory<T>(
     directory: string,
     owner: Owner | undefined,
@@ -253,20 +243,20 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  /** Paths in a directory that are older than `ageMs`, as far as they can be read. */
-  async #olderThan(ageMs: number, directory: string): Promise<string[]> {
-    const old: string[] = [];
-    for (const entry of (await readdir(join(this.location, directory)).catch(ignoreFileError)) ?? []) {
-      const path = join(this.location, directory, entry);
-      const info = await lstat(path).catch(ignoreFileError);
-      if (info !== undefined && Date.now() - info.mtimeMs >= ageMs) old.push(path);
+  /** Returns the paths in a directory that are older than `ageMs`. Entries that can't be read are skipped. */
+  async #listPathsOlderThan(ageMs: number, directory: string): Promise<string[]> {
+    const oldPaths: string[] = [];
+    for (const fileName of (await readdir(join(this.location, directory)).catch(ignoreFileError)) ?? []) {
+      const path = join(this.location, directory, fileName);
+      const stats = await lstat(path).catch(ignoreFileError);
+      if (stats !== undefined && Date.now() - stats.mtimeMs >= ageMs) oldPaths.push(path);
     }
-    return old;
+    return oldPaths;
   }
 
   async #toReadError(name: string, error: unknown): Promise<Error> {
     if (errnoCodeOf(error) === "ENOENT") return new BlobMissingError(name);
-    // If the directory itself can't be entered, every blob fails with the same code.
+    // The error concerns just this blob only if the store's root directory is accessible. Otherwise every blob would fail with the same code.
     const isBlobSpecific =
       isFileSpecificError(error) &&
       (await stat(`${this.location}/.`).then(
@@ -293,21 +283,18 @@ async function createFile(path: string, owner: Owner | undefined): Promise<FileH
   return file;
 }
 
-/**
- * The file that reserves the name of a blob. It is named like an unfinished one, so that `sweep` deletes it
- * after its writer died.
- */
+/** Returns the name of the lock file that reserves a blob name. The lock file is named like an unfinished blob, so that `sweep` deletes it if its writer has died. */
 function reservationFileName(name: string): string {
-  const digits = createHash("sha256").update(name).digest("hex");
-  const uuid = [
-    digits.slice(0, 8),
-    ...[8, 12, 16].map((offset) => digits.slice(offset, offset + 4)),
-    digits.slice(20, 32),
+  const hashHexDigits = createHash("sha256").update(name).digest("hex");
+  const uuidGroups = [
+    hashHexDigits.slice(0, 8),
+    ...[8, 12, 16].map((offset) => hashHexDigits.slice(offset, offset + 4)),
+    hashHexDigits.slice(20, 32),
   ];
-  return `${name.split("/")[0]}~${uuid.join("-")}`;
+  return `${name.split("/")[0]}~${uuidGroups.join("-")}`;
 }
 
-/** @returns True if it was an empty directory. An empty directory that stays does no harm. */
+/** Removes a directory if it is empty, and returns whether it was removed. Errors are ignored, because a leftover empty directory does no harm. */
 async function removeIfEmpty(root: string, directory: string): Promise<boolean> {
   if (directory === root) return false;
   return await rmdir(directory).then(
@@ -316,13 +303,13 @@ async function removeIfEmpty(root: string, directory: string): Promise<boolean> 
   );
 }
 
-/** Syncs `directory` and its parents up to `top`: a new file is safe only after all new names are. */
-async function syncDirectories(top: string, directory: string): Promise<void> {
+/** Fsyncs `directory` and its parents up to `topDirectory`. A new file is durable only when all new directory entries on its path are durable. */
+async function syncDirectories(topDirectory: string, directory: string): Promise<void> {
   for (let current = directory; ; current = dirname(current)) {
     await syncDirectoryAsync(current).catch((error: unknown) => {
       if (!NO_DIRECTORY_SYNC_CODES.includes(errnoCodeOf(error))) throw error;
     });
-    if (current === top || current === dirname(current)) return;
+    if (current === topDirectory || current === dirname(current)) return;
   }
 }
 
@@ -337,17 +324,14 @@ function ignoreDiskFull(error: unknown): void {
   if (!isDiskFull(error)) throw error;
 }
 
-/**
- * Creates a directory recursively. Node reports that as "no such file" if the disk is full or read-only.
- * Creating only the missing directory then reveals the real error.
- */
+/** Creates a directory and its parents. If the disk is full or read-only, Node's recursive `mkdir` reports a misleading "no such file". A non-recursive `mkdir` of the missing directory then reveals the real error. */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });
   } catch (error) {
-    const { code, path: missing = path } = error as NodeJS.ErrnoException;
+    const { code, path: missingPath = path } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT") throw error;
-    await mkdir(missing, { mode: 0o700 }).catch((reason: unknown) => {
+    await mkdir(missingPath, { mode: 0o700 }).catch((reason: unknown) => {
       if (errnoCodeOf(reason) !== "EEXIST") throw reason;
     });
     throw error;

@@ -1,20 +1,15 @@
 import { hasErrorCode } from "@quorate/base";
 
-/**
- * Errors of the process, the mount or the network. They say nothing about the file that was being accessed.
- */
-const GENERAL_FAULTS: readonly unknown[] = [
+/** The codes of errors that come from the process, the mount or the network. Such errors say nothing about the file that was being accessed. */
+const NON_FILE_ERROR_CODES: readonly unknown[] = [
   ...["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS", "EAGAIN", "EINTR", "EROFS", "ENODEV", "ESTALE", "ETIMEDOUT"],
   ...["EHOSTDOWN", "EHOSTUNREACH", "ENETDOWN", "ENETUNREACH", "ENOTCONN", "ESHUTDOWN"],
   ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
 ];
 
-/**
- * True if the error may concern only one file or directory. File systems have too many codes for corruption
- * to list those.
- */
+/** True if the error may concern only one file or directory. This is decided by excluding the general errors, because file systems have too many error codes for corruption to list them all. */
 export function isFileSpecificError(error: unknown): boolean {
-  return errnoCodeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
+  return errnoCodeOf(error) !== undefined && !hasErrorCode(error, NON_FILE_ERROR_CODES);
 }
 
 /** A `catch` handler that turns a missing file into `undefined`. */

@@ -8,11 +8,8 @@ import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
 export class DirectoryListing {
-  /**
-   * Whether opening is denied, cached by owner, group and mode. Thousands of files share these, so only one
-   * of them is tried.
-   */
-  readonly #isDenied = new Map<string, boolean>();
+  /** Caches whether opening a file is denied, by the file's owner, group and mode. Thousands of files have the same three values, so only one such file is opened as a test. */
+  readonly #isDeniedByOwnerAndMode = new Map<string, boolean>();
 
   constructor(
     private readonly root: string,
@@ -29,19 +26,18 @@ export class DirectoryListing {
 
   async #walk(directory: string, blobs: BlobInfo[]): Promise<void> {
     const content = await this.#readDirectory(directory).catch((error: unknown) =>
-      this.#skip(directory, error),
+      this.#skipDirectoryOrThrow(directory, error),
     );
     for (const blob of content?.blobs ?? []) blobs.push(blob);
-    for (const inner of content?.directories ?? []) await this.#walk(inner, blobs);
+    for (const subdirectory of content?.directories ?? []) await this.#walk(subdirectory, blobs);
   }
 
   async #readDirectory(directory: string): Promise<{ blobs: BlobInfo[]; directories: string[] }> {
-    const { root: place, prefix } = this;
+    const { root, prefix } = this;
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
-    // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error
-    // would be blamed on each of its subdirectories.
-    const entries = await readdir(`${join(place, directory)}/.`, { withFileTypes: true }).catch(
+    // The trailing "/." makes this call fail for a directory that has read but no execute permission. Without it, the error would be blamed on each subdirectory.
+    const entries = await readdir(`${join(root, directory)}/.`, { withFileTypes: true }).catch(
       ignoreMissing,
     );
     for (const entry of entries ?? []) {
@@ -50,7 +46,7 @@ export class DirectoryListing {
       if (entry.isDirectory() && (name.startsWith(prefix) || prefix.startsWith(`${name}/`)))
         directories.push(name);
       if (!entry.isFile() || !name.startsWith(prefix)) continue;
-      const stats = await lstat(join(place, name)).catch(ignoreMissing);
+      const stats = await lstat(join(root, name)).catch(ignoreMissing);
       if (stats?.isFile() !== true) continue;
       const blob = { name, bytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs) };
       blobs.push((await this.#mayBeUnreadable(name, stats)) ? { ...blob, mayBeUnreadable: true } : blob);
@@ -58,7 +54,7 @@ export class DirectoryListing {
     return { blobs, directories };
   }
 
-  #skip(directory: string, error: unknown): undefined {
+  #skipDirectoryOrThrow(directory: string, error: unknown): undefined {
     const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
     if (containsPrefix || this.onSkipped === undefined || !isFileSpecificError(error))
       throw new BlobStoreError(this.root, messageOf(error), error);
@@ -66,24 +62,18 @@ export class DirectoryListing {
     return undefined;
   }
 
-  /**
-   * Whether this process is denied a file. The mode alone can't prove that, because of ACLs and capabilities.
-   * And on NFS, root may have no rights at all.
-   */
+  /** Whether this process lacks the permission to read a file. If the mode suggests so, the file is opened as a test. The mode alone proves nothing, because of ACLs and capabilities, and because root may have no rights on NFS. */
   async #mayBeUnreadable(name: string, { uid, gid, mode }: Stats): Promise<boolean> {
-    const needed = uid === process.geteuid?.() ? 0o400 : 0o044;
-    if ((mode & needed) === needed) return false;
-    const kind = `${uid}:${gid}:${mode}`;
-    const isDenied = this.#isDenied.get(kind) ?? (await isOpenDenied(join(this.root, name)));
-    if (isDenied !== undefined) this.#isDenied.set(kind, isDenied);
+    const requiredModeBits = uid === process.geteuid?.() ? 0o400 : 0o044;
+    if ((mode & requiredModeBits) === requiredModeBits) return false;
+    const cacheKey = `${uid}:${gid}:${mode}`;
+    const isDenied = this.#isDeniedByOwnerAndMode.get(cacheKey) ?? (await isOpenDenied(join(this.root, name)));
+    if (isDenied !== undefined) this.#isDeniedByOwnerAndMode.set(cacheKey, isDenied);
     return isDenied ?? false;
   }
 }
 
-/**
- * Whether opening a file is denied, or `undefined` if it fails for another reason. `access` would check the
- * real user, not the effective one.
- */
+/** Whether opening a file is denied, or `undefined` if opening fails for another reason. `fs.access` is not used, because it checks the real user instead of the effective user. */
 async function isOpenDenied(path: string): Promise<boolean | undefined> {
   try {
     await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();

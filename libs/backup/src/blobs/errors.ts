@@ -28,7 +28,7 @@ export class BlobMissingError extends Error {
   }
 }
 
-/** The store can't be reached or refuses a request. The text holds no credentials. */
+/** The blob store can't be reached or refuses a request. The error message holds no credentials. */
 export class BlobStoreError extends Error {
   override readonly name: string = "BlobStoreError";
   readonly code = "blob-store";
@@ -38,10 +38,7 @@ export class BlobStoreError extends Error {
   }
 }
 
-/**
- * The store works, but refuses one blob or directory: for its permissions, its storage class or a fault of
- * the disk.
- */
+/** The store works, but can't deliver one blob or directory, because of its permissions, its storage class or a disk fault. */
 export class BlobUnreadableError extends BlobStoreError {
   override readonly name = "BlobUnreadableError";
 

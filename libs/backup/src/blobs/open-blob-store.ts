@@ -5,10 +5,7 @@ import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobStoreError } from "./errors";
 
 interface OpenOptions {
-  /**
-   * A missing directory is made by the first write. Otherwise it is an error, so that a mistyped address is
-   * noticed.
-   */
+  /** If true, a missing directory is created by the first write. If false, a missing directory is an error, so that a mistyped address is noticed. */
   readonly create?: boolean;
   /** Called for each setting that is ignored. */
   readonly warn?: (text: string) => void;
@@ -25,7 +22,7 @@ export async function openBlobStore(address: string, options: OpenOptions = {}):
 }
 
 /**
- * Reads an address for {@link openBlobStore}, without a request to the store.
+ * Parses a store address as {@link openBlobStore} does, but sends no request to the store.
  *
  * @throws {BlobStoreError} The address is invalid.
  */
@@ -33,14 +30,14 @@ export async function locateBlobStore(
   address: string,
   { create = false, warn }: OpenOptions = {},
 ): Promise<UnopenedBlobStore> {
-  const directory = (path: string): UnopenedBlobStore => ({
+  const locateDirectoryStore = (path: string): UnopenedBlobStore => ({
     location: resolve(path),
     address: resolve(path),
     open: () => (create ? DirectoryBlobStore.open(path) : DirectoryBlobStore.openExisting(path)),
   });
-  if (!/^[a-z0-9]+:\/\//i.test(address)) return directory(address);
+  if (!/^[a-z0-9]+:\/\//i.test(address)) return locateDirectoryStore(address);
   const url = URL.parse(address);
-  if (url?.protocol === "file:" && url.host === "") return directory(fileURLToPath(url));
+  if (url?.protocol === "file:" && url.host === "") return locateDirectoryStore(fileURLToPath(url));
   if (url?.protocol !== "s3:")
     throw new BlobStoreError(address, "it is none of a path, file:///path and s3://bucket/prefix");
   // The SDK is imported lazily, so that only processes that use S3 wait for it to load.

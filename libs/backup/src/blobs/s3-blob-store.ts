@@ -28,13 +28,13 @@ import { hasObjects, bodyWithMd5, hasCode, S3Bucket, type Failure, type S3Limits
 import { openWhereBackupsAre } from "../migrations/s3-escaped-prefix";
 import { refusesOneObject } from "./s3-refusals";
 
-/** The size of a part, which is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
+/** The size of one part of a multipart upload. A part is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
 export const PART_BYTES = 16 * 1024 * 1024;
-const PARTS_MAX = 10_000;
+const UPLOAD_PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
 const UNSUPPORTED_CODES = ["NotImplemented", "MethodNotAllowed"];
-/** Amazon deletes a missing object without an error. Google and others answer 404. */
-const NO_SUCH_OBJECT = ["NoSuchKey", "NotFound"];
+/** The error codes for deleting a missing object. Amazon S3 reports success in that case, but Google and other providers respond with 404. */
+const NO_SUCH_OBJECT_CODES = ["NoSuchKey", "NotFound"];
 /** An object of these storage classes can be read only after a request to restore it. */
 const ARCHIVE_CLASSES: readonly unknown[] = ["GLACIER", "DEEP_ARCHIVE"];
 
@@ -60,14 +60,14 @@ export class S3BlobStore implements BlobStore {
     limits: Partial<S3Limits> = {},
     warn?: (text: string) => void,
   ): Promise<UnopenedBlobStore> {
-    const unopened = await S3Bucket.locate(address, limits, warn);
+    const unopenedBucket = await S3Bucket.locate(address, limits, warn);
     return {
-      location: unopened.location,
-      address: unopened.address,
+      location: unopenedBucket.location,
+      address: unopenedBucket.address,
       get retryReason() {
-        return unopened.retryReason;
+        return unopenedBucket.retryReason;
       },
-      open: async () => new S3BlobStore(await openWhereBackupsAre(unopened, hasObjects, warn)),
+      open: async () => new S3BlobStore(await openWhereBackupsAre(unopenedBucket, hasObjects, warn)),
     };
   }
 
@@ -75,7 +75,7 @@ export class S3BlobStore implements BlobStore {
     return this.bucket.retryTracker.lastReason;
   }
 
-  /** S3 can't check and create a blob in one step. Only this process uses these names, so that is safe. */
+  /** Writes a blob. The existence check and the upload are two separate requests. That is safe, because only this process writes blobs with these names. */
   async write(
     name: string,
     content: AsyncIterable<Uint8Array>,
@@ -85,27 +85,27 @@ export class S3BlobStore implements BlobStore {
     if (!isUrgent && (await this.#stat(name)) !== undefined) throw new BlobExistsError(name);
     const parts = splitIntoParts(content);
     const firstPart = await parts.next();
-    const first = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
-    const second = await parts.next();
-    if (second.done === true) {
-      const put = new PutObjectCommand({ ...this.bucket.object(name), ...bodyWithMd5(first) });
+    const firstPartBytes = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
+    const secondPart = await parts.next();
+    if (secondPart.done === true) {
+      const putCommand = new PutObjectCommand({ ...this.bucket.object(name), ...bodyWithMd5(firstPartBytes) });
       if (isUrgent) {
-        await this.bucket.sendHedged(put, first.length);
-        return { name, bytes: first.length, modifiedAt: Date.now() };
+        await this.bucket.sendHedged(putCommand, firstPartBytes.length);
+        return { name, bytes: firstPartBytes.length, modifiedAt: Date.now() };
       }
-      await this.bucket.send(put);
-    } else await this.#upload(name, [first, second.value], parts);
+      await this.bucket.send(putCommand);
+    } else await this.#uploadMultipart(name, [firstPartBytes, secondPart.value], parts);
     const info = await this.#stat(name);
     if (info === undefined) throw new BlobStoreError(this.location, `${name} is missing after it was stored`);
     return info;
   }
 
-  /** If the connection breaks, the rest is read with another one. */
+  /** Reads a blob. If the connection breaks, the remaining bytes are requested with a new range request. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
     let offset = 0;
     let size = Infinity;
-    let failures = 0;
+    let consecutiveFailures = 0;
     using retryStatus = this.bucket.retryTracker.trackRequest();
     while (offset < size) {
       const command = new GetObjectCommand({
@@ -126,45 +126,45 @@ export class S3BlobStore implements BlobStore {
       try {
         for await (const chunk of stream as AsyncIterable<Buffer>) {
           offset += chunk.length;
-          failures = 0;
+          consecutiveFailures = 0;
           retryStatus.clear();
           yield chunk;
         }
         return;
       } catch (error) {
-        if (offset < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { retryStatus });
+        if (offset < size) await this.bucket.awaitRetry(error as Failure, (consecutiveFailures += 1), { retryStatus });
       }
     }
   }
 
   async *list(
     prefix: string,
-    _skipped?: unknown,
-    { startAfter, onDirectory: foundDirectory }: ListHints = {},
+    _onSkipped?: unknown,
+    { startAfter, onDirectory }: ListHints = {},
   ): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     const { Bucket, Key: Prefix } = this.bucket.object(prefix);
-    const range = {
+    const listOptions = {
       ...(startAfter !== undefined && { StartAfter: this.bucket.object(startAfter).Key }),
-      ...(foundDirectory && { Delimiter: "/" }),
+      ...(onDirectory && { Delimiter: "/" }),
     };
     const usedTokens = new Set<string>();
     for (let token: string | undefined; ;) {
       const page = await this.bucket.send(
-        new ListObjectsV2Command({ Bucket, Prefix, ...range, ContinuationToken: token }),
+        new ListObjectsV2Command({ Bucket, Prefix, ...listOptions, ContinuationToken: token }),
       );
       for (const directory of page.CommonPrefixes ?? [])
         if (directory.Prefix?.startsWith(Prefix) === true)
-          foundDirectory?.(this.#nameOf(directory.Prefix).slice(0, -1));
+          onDirectory?.(this.#keyToBlobName(directory.Prefix).slice(0, -1));
       for (const { Key, Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         if (Key?.startsWith(Prefix) !== true || LastModified === undefined) continue;
-        const blob = { name: this.#nameOf(Key), bytes: Size, modifiedAt: LastModified.getTime() };
+        const blob = { name: this.#keyToBlobName(Key), bytes: Size, modifiedAt: LastModified.getTime() };
         if (!isBlobName(blob.name)) continue;
         yield ARCHIVE_CLASSES.includes(StorageClass) ? { ...blob, mayBeUnreadable: true } : blob;
       }
       if (page.IsTruncated !== true) return;
       token = page.NextContinuationToken;
-      // The remaining pages hold the newest backups. Without them, a restore would choose an old one.
+      // An incomplete listing must be an error. The remaining pages hold the newest backups, and without them a restore would choose an old backup.
       if (!token || usedTokens.has(token))
         throw new BlobStoreError(
           this.location,
@@ -177,13 +177,13 @@ export class S3BlobStore implements BlobStore {
   async delete(name: string): Promise<void> {
     checkBlobName(name);
     await this.bucket.send(new DeleteObjectCommand(this.bucket.object(name))).catch((error: unknown) => {
-      if (!hasCode(error, NO_SUCH_OBJECT)) throw error;
+      if (!hasCode(error, NO_SUCH_OBJECT_CODES)) throw error;
     });
   }
 
   async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
     const { Bucket, Key: Prefix } = this.bucket.object(`${directory}/`);
-    let swept = 0;
+    let abortedUploadCount = 0;
     let KeyMarker: string | undefined, UploadIdMarker: string | undefined;
     try {
       for (;;) {
@@ -192,22 +192,22 @@ export class S3BlobStore implements BlobStore {
         );
         for (const { Key, UploadId, Initiated } of page.Uploads ?? []) {
           // A bucket may have uploads of other applications, and not every server filters them by prefix.
-          if (Key?.startsWith(Prefix) !== true || !isOwn(this.#nameOf(Key))) continue;
+          if (Key?.startsWith(Prefix) !== true || !isOwn(this.#keyToBlobName(Key))) continue;
           const upload = { Bucket, Key, UploadId };
-          // SeaweedFS doesn't return when an upload began. An upload without parts may still get some.
-          const since =
+          // SeaweedFS doesn't report when an upload began, so the time of the upload's last part is used instead. An upload without parts is left alone, because it may still be in progress.
+          const uploadTime =
             Initiated ?? (await this.bucket.send(new ListPartsCommand(upload))).Parts?.at(-1)?.LastModified;
-          if (since === undefined || Date.now() - since.getTime() < ageMs) continue;
+          if (uploadTime === undefined || Date.now() - uploadTime.getTime() < ageMs) continue;
           await this.bucket.send(new AbortMultipartUploadCommand(upload));
-          swept += 1;
+          abortedUploadCount += 1;
         }
         if (page.IsTruncated !== true || !page.NextKeyMarker || page.NextKeyMarker === KeyMarker)
-          return swept;
+          return abortedUploadCount;
         KeyMarker = page.NextKeyMarker;
         UploadIdMarker = page.NextUploadIdMarker;
       }
     } catch (error) {
-      if (hasCode(error, UNSUPPORTED_CODES)) return swept;
+      if (hasCode(error, UNSUPPORTED_CODES)) return abortedUploadCount;
       throw error;
     }
   }
@@ -216,7 +216,7 @@ export class S3BlobStore implements BlobStore {
     await this.bucket[Symbol.asyncDispose]();
   }
 
-  #nameOf(key: string): string {
+  #keyToBlobName(key: string): string {
     return key.slice(this.bucket.object("").Key.length);
   }
 
@@ -226,7 +226,7 @@ export class S3BlobStore implements BlobStore {
     return new BlobUnreadableError(this.location, name, this.bucket.describeError(error), error.cause);
   }
 
-  async #upload(
+  async #uploadMultipart(
     name: string,
     firstParts: readonly Buffer[],
     remainingParts: AsyncIterable<Buffer>,
@@ -235,9 +235,9 @@ export class S3BlobStore implements BlobStore {
     const upload = { ...this.bucket.object(name), UploadId };
     const Parts: CompletedPart[] = [];
     let bytes = 0;
-    const add = async (part: Buffer): Promise<void> => {
+    const uploadPart = async (part: Buffer): Promise<void> => {
       const PartNumber = Parts.length + 1;
-      if (PartNumber > PARTS_MAX)
+      if (PartNumber > UPLOAD_PARTS_MAX)
         throw new BlobStoreError(this.location, `${name} is larger than a blob can be here`);
       const { ETag } = await this.bucket.send(
         new UploadPartCommand({ ...upload, PartNumber, ...bodyWithMd5(part) }),
@@ -246,17 +246,16 @@ export class S3BlobStore implements BlobStore {
       bytes += part.length;
     };
     try {
-      for (const part of firstParts) await add(part);
-      for await (const part of remainingParts) await add(part);
+      for (const part of firstParts) await uploadPart(part);
+      for await (const part of remainingParts) await uploadPart(part);
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // If the response to a successful attempt was lost, the next one finds no upload. There was no such
-          // blob before.
+          // If the response to a successful completion was lost, the retry fails because the upload no longer exists. The blob didn't exist before, so a blob of the right size proves success.
           if ((await this.#stat(name))?.bytes !== bytes) throw error;
         });
     } catch (error) {
-      // The first error matters. An upload that can't be aborted now is swept later.
+      // A failure of the abort is ignored, so that the original error is thrown. `sweep` aborts the upload later.
       await this.bucket.send(new AbortMultipartUploadCommand(upload), 1).catch(() => undefined);
       throw error;
     }
@@ -275,21 +274,21 @@ export class S3BlobStore implements BlobStore {
   }
 }
 
-/** Divides `content` into parts of {@link PART_BYTES}. The last one may be smaller. */
+/** Divides `content` into parts of the size for multipart uploads. The last part may be smaller. */
 async function* splitIntoParts(content: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  let parts: Uint8Array[] = [];
+  let slicesOfPart: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of content) {
     for (let offset = 0; offset < chunk.length;) {
       const slice = chunk.subarray(offset, offset + PART_BYTES - bytes);
-      parts.push(slice);
+      slicesOfPart.push(slice);
       bytes += slice.length;
       offset += slice.length;
       if (bytes < PART_BYTES) continue;
-      yield Buffer.concat(parts, bytes);
-      parts = [];
+      yield Buffer.concat(slicesOfPart, bytes);
+      slicesOfPart = [];
       bytes = 0;
     }
   }
-  if (bytes > 0) yield Buffer.concat(parts, bytes);
+  if (bytes > 0) yield Buffer.concat(slicesOfPart, bytes);
 }

@@ -32,29 +32,23 @@ export interface S3Limits {
    * may take minutes without any traffic.
    */
   readonly slowIdleMs: number;
-  /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
+  /** The backoff after the first failure, in milliseconds. Each further backoff is up to twice as long. */
   readonly firstPauseMs: number;
-  /** A small urgent request is sent a second time if it has no response after this time, in milliseconds. */
+  /** A small urgent request is hedged (sent a second time) if it has no response after this many milliseconds. */
   readonly hedgeMs: number;
 }
 
-const LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/**
- * Extra hedging delay per byte: the time that a body needs at 500 KB/s. A second copy would only slow down a
- * link that is busy with the first.
- */
+const DEFAULT_LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
+/** The extra delay per body byte before a request is hedged (sent a second time). It is the transfer time at 500 KB/s. A duplicate request would only slow down a link that is still busy with the original. */
 const HEDGE_MS_PER_BYTE = 0.002;
-/** With so many attempts, requests survive a server that is away for about a minute. */
+/** The maximum number of attempts per request. With exponential backoff, a request survives a server outage of about a minute. */
 const ATTEMPTS_MAX = 10;
-const PAUSE_MS_MAX = 20_000;
-/** Attempts to open a store. They are few, so that a mistyped address is reported soon. */
+const BACKOFF_MS_MAX = 20_000;
+/** The maximum number of attempts to open a store. The number is low, so that a mistyped address is reported soon. */
 const OPEN_ATTEMPTS_MAX = 3;
 
 const NOT_FOUND_CODES = ["NoSuchKey", "NoSuchBucket", "NotFound"];
-/**
- * Transient failures in addition to those that the SDK knows: status codes of proxies, corrupt transfers and
- * broken connections.
- */
+/** The codes of transient failures that the SDK doesn't recognize as such: HTTP statuses of proxies, corrupt transfers and broken connections. */
 const TRANSIENT_CODES: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
   ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
@@ -76,7 +70,7 @@ export interface S3RetryOptions {
   readonly attemptsMax?: number;
   /** The idle limit of the request, only for the error message. */
   readonly idleMs?: number;
-  /** Ends the pause and the retries. By default, closing the bucket does. */
+  /** Cancels the backoff and the retries. By default they are cancelled when the bucket is closed. */
   readonly signal?: AbortSignal;
 }
 
@@ -94,29 +88,26 @@ export interface UnopenedS3Bucket extends Omit<UnopenedBlobStore, "open"> {
 export class S3Bucket implements AsyncDisposable {
   /** The location for messages, without credentials. */
   readonly location: string;
-  readonly #bucket: string;
+  readonly #bucketName: string;
   readonly #prefix: string;
-  readonly #keys: S3Keys;
-  readonly #clients: Clients;
-  /** Clients with the longer idle limit. The SDK can't set one for a single request. */
-  readonly #slowRequestClients: Clients;
-  readonly #closed = new AbortController();
+  readonly #accessKeys: S3Keys;
+  readonly #clients: S3ClientPool;
+  /** S3 clients with the longer idle timeout, for slow requests. They are separate because the SDK can't set a timeout for a single request. */
+  readonly #slowRequestClients: S3ClientPool;
+  readonly #closeController = new AbortController();
 
   private constructor(
     config: S3Config,
     private readonly limits: S3Limits,
-    /**
-     * Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being
-     * opened.
-     */
+    /** Tracks the requests that are being retried. All `S3Bucket` objects for one address share the tracker, so that retry reasons can be read while a bucket is still being opened. */
     readonly retryTracker: S3RetryTracker,
   ) {
     this.location = describeLocation(config);
-    this.#bucket = config.bucket;
+    this.#bucketName = config.bucket;
     this.#prefix = config.prefix;
-    this.#keys = new S3Keys(config);
-    this.#clients = new Clients(config, limits.idleMs, limits.idleMs);
-    this.#slowRequestClients = new Clients(config, limits.slowIdleMs, limits.idleMs);
+    this.#accessKeys = new S3Keys(config);
+    this.#clients = new S3ClientPool(config, limits.idleMs, limits.idleMs);
+    this.#slowRequestClients = new S3ClientPool(config, limits.slowIdleMs, limits.idleMs);
   }
 
   /** @throws {BlobStoreError} The address is wrong. */
@@ -126,25 +117,22 @@ export class S3Bucket implements AsyncDisposable {
     warn: (text: string) => void = () => undefined,
   ): Promise<UnopenedS3Bucket> {
     const config = await resolveS3Config(address, warn);
-    const escaped = { ...config, prefix: config.escapedPrefix };
+    const configWithEscapedPrefix = { ...config, prefix: config.escapedPrefix };
     const retryTracker = new S3RetryTracker();
-    const opener = (target: S3Config) => (): Promise<S3Bucket> =>
-      S3Bucket.#openAt(target, { ...LIMITS, ...limits }, retryTracker);
+    const createOpenFunction = (target: S3Config) => (): Promise<S3Bucket> =>
+      S3Bucket.#openAt(target, { ...DEFAULT_LIMITS, ...limits }, retryTracker);
     return {
       location: describeLocation(config),
       address: formatAddress(config),
       get retryReason() {
         return retryTracker.lastReason;
       },
-      open: opener(config),
-      openEscaped: escaped.prefix === config.prefix ? undefined : opener(escaped),
+      open: createOpenFunction(config),
+      openEscaped: configWithEscapedPrefix.prefix === config.prefix ? undefined : createOpenFunction(configWithEscapedPrefix),
     };
   }
 
-  /**
-   * Opens the bucket, and switches once to its real region if S3 reports another one. The SDK would follow
-   * that redirect again for every request.
-   */
+  /** Opens the bucket. If S3 reports that the bucket is in another region, this switches to that region once. Otherwise the SDK would follow the redirect again for every request. */
   static async #openAt(
     config: S3Config,
     limits: S3Limits,
@@ -154,7 +142,7 @@ export class S3Bucket implements AsyncDisposable {
     const bucket = new S3Bucket(config, limits, retryTracker);
     try {
       await bucket.#checkBucket();
-      OPEN_BUCKETS.add(bucket.#keys);
+      OPEN_BUCKETS.add(bucket.#accessKeys);
       return bucket;
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
@@ -174,9 +162,7 @@ export class S3Bucket implements AsyncDisposable {
     }
   }
 
-  /**
-   * `HeadBucket` needs the permission to list the whole bucket, and a user may have it only for the prefix.
-   */
+  /** Checks that the bucket exists and is accessible. `HeadBucket` needs the permission to list the whole bucket. A user may have that permission only for the prefix, so after a 403 the prefix is listed instead. */
   async #checkBucket(): Promise<void> {
     const { Bucket, Key: Prefix } = this.object("");
     try {
@@ -189,8 +175,8 @@ export class S3Bucket implements AsyncDisposable {
 
   /** Ends all requests at once. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closed.abort(new Error("the store was closed"));
-    OPEN_BUCKETS.delete(this.#keys);
+    this.#closeController.abort(new Error("the store was closed"));
+    OPEN_BUCKETS.delete(this.#accessKeys);
     this.#clients.destroy();
     this.#slowRequestClients.destroy();
   }
@@ -209,8 +195,9 @@ export class S3Bucket implements AsyncDisposable {
     return Contents?.[0]?.Key !== Key;
   }
 
+  /** Returns the bucket name and object key of a blob, in the form that the SDK's commands take. */
   object(name: string): { Bucket: string; Key: string } {
-    return { Bucket: this.#bucket, Key: `${this.#prefix}${name}` };
+    return { Bucket: this.#bucketName, Key: `${this.#prefix}${name}` };
   }
 
   /**
@@ -227,14 +214,12 @@ export class S3Bucket implements AsyncDisposable {
     const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
     using retryStatus = this.retryTracker.trackRequest();
-    const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
+    const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closeController.signal);
     return await this.#withRetries(attempt, { retryStatus, attemptsMax, idleMs });
   }
 
   /**
-   * Like {@link send}, for a request that may arrive twice. If an attempt has no response for a while, one
-   * more copy of the request is sent beside it. The first success counts, and the other copy is aborted. A
-   * failure waits for the other copy, because a server may refuse one of two writes to the same key.
+   * Sends a hedged request, which must be safe to arrive twice. If an attempt has no response for a while, a duplicate is sent in parallel. The first success counts, and the other request is aborted. If one of the two fails, the other is awaited, because a server may refuse one of two concurrent writes to the same key.
    *
    * @param bytes The size of the request's body.
    */
@@ -243,58 +228,58 @@ export class S3Bucket implements AsyncDisposable {
     bytes: number,
   ): Promise<Out> {
     using retryStatus = this.retryTracker.trackRequest();
-    const done = new AbortController();
-    const abort = (): void => done.abort(this.#closed.signal.reason);
-    // `AbortSignal.any` would leave a record on the bucket's signal for each request.
-    this.#closed.signal.addEventListener("abort", abort);
-    if (this.#closed.signal.aborted) abort();
-    const retries: S3RetryOptions = { retryStatus, signal: done.signal };
-    const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, done.signal);
-    let second: Promise<Out> | undefined;
+    const requestAbortController = new AbortController();
+    const abort = (): void => requestAbortController.abort(this.#closeController.signal.reason);
+    // A listener is added and removed by hand, because `AbortSignal.any` would leak memory on the bucket's long-lived signal with each request.
+    this.#closeController.signal.addEventListener("abort", abort);
+    if (this.#closeController.signal.aborted) abort();
+    const retryOptions: S3RetryOptions = { retryStatus, signal: requestAbortController.signal };
+    const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, requestAbortController.signal);
+    let hedgedRequest: Promise<Out> | undefined;
     try {
       return await new Promise<Out>((resolve, reject) => {
-        const hedge = (): void =>
-          void (second ??= this.#withRetries(attempt, retries)).then(resolve, () => undefined);
-        const watchedAttempt = (): Promise<Out> => {
-          const timer = startTimer(this.limits.hedgeMs + bytes * HEDGE_MS_PER_BYTE, hedge);
+        const sendDuplicate = (): void =>
+          void (hedgedRequest ??= this.#withRetries(attempt, retryOptions)).then(resolve, () => undefined);
+        const attemptWithHedgeTimer = (): Promise<Out> => {
+          const timer = startTimer(this.limits.hedgeMs + bytes * HEDGE_MS_PER_BYTE, sendDuplicate);
           return attempt().finally(() => timer.cancel());
         };
-        const first = this.#withRetries(watchedAttempt, retries);
-        // After a failure, `second` is known, and has resolved this promise if it succeeds.
-        first.then(resolve, () =>
-          Promise.allSettled([second])
-            .then(() => first)
+        const originalRequest = this.#withRetries(attemptWithHedgeTimer, retryOptions);
+        // If the original request fails, wait for the duplicate, if one was sent. A successful duplicate resolves this promise itself. Otherwise the original's error is reported.
+        originalRequest.then(resolve, () =>
+          Promise.allSettled([hedgedRequest])
+            .then(() => originalRequest)
             .catch(reject),
         );
       });
     } finally {
-      this.#closed.signal.removeEventListener("abort", abort);
+      this.#closeController.signal.removeEventListener("abort", abort);
       abort();
     }
   }
 
   /**
-   * Pauses after a failure.
+   * Waits for the backoff time after a failed attempt.
    *
-   * @throws {BlobStoreError} There is to be no further attempt.
+   * @throws {BlobStoreError} The request must not be retried.
    */
   async awaitRetry(
     failure: Failure,
     attempt: number,
     {
-      retryStatus: trouble,
+      retryStatus,
       attemptsMax = ATTEMPTS_MAX,
       idleMs = this.limits.idleMs,
-      signal: until = this.#closed.signal,
+      signal = this.#closeController.signal,
     }: S3RetryOptions,
   ): Promise<void> {
     const reason = describeFailure(failure, idleMs);
-    if (attempt < attemptsMax && isTemporary(failure) && !until.aborted) {
-      trouble.recordFailure(reason);
-      const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
-      // Random, so that clients that failed together don't come back together.
-      await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), until);
-      if (!until.aborted) return;
+    if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
+      retryStatus.recordFailure(reason);
+      const longestBackoffMs = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: BACKOFF_MS_MAX }, attempt);
+      // Random jitter keeps clients that failed at the same time from retrying at the same time.
+      await pauseUnlessAborted(longestBackoffMs * (0.5 + Math.random() / 2), signal);
+      if (!signal.aborted) return;
     }
     throw new BlobStoreError(this.location, reason, failure);
   }
@@ -304,29 +289,26 @@ export class S3Bucket implements AsyncDisposable {
     return describeFailure(error.cause as Failure, this.limits.idleMs);
   }
 
-  async #withRetries<Out>(send: () => Promise<Out>, retries: S3RetryOptions): Promise<Out> {
+  async #withRetries<Out>(send: () => Promise<Out>, retryOptions: S3RetryOptions): Promise<Out> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await send();
       } catch (error) {
-        await this.awaitRetry(error as Failure, attempt, retries);
+        await this.awaitRetry(error as Failure, attempt, retryOptions);
       }
     }
   }
 
   #attempt<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
-    clients: Clients,
+    clients: S3ClientPool,
     command: Command<In, Out>,
     abortSignal: AbortSignal,
   ): Promise<Out> {
-    return this.#keys.use((keys) => clients.with(keys).send(command, { abortSignal }));
+    return this.#accessKeys.use((keys) => clients.with(keys).send(command, { abortSignal }));
   }
 }
 
-/**
- * Whether a request gets the longer idle limit. A listing of a single key scans few delete markers, and a
- * witness must not wait long for it.
- */
+/** Whether a request gets the longer idle timeout. A listing that is limited to one key doesn't get it: such a listing scans few delete markers, and requests to the witness store must fail quickly. */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
@@ -364,43 +346,40 @@ function formatAddress({
 
 function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const end = (): void => {
+    const endPause = (): void => {
       timer.cancel();
-      signal.removeEventListener("abort", end);
+      signal.removeEventListener("abort", endPause);
       resolve();
     };
-    const timer = startTimer(delayMs, end);
-    signal.addEventListener("abort", end);
+    const timer = startTimer(delayMs, endPause);
+    signal.addEventListener("abort", endPause);
   });
 }
 
-/**
- * The SDK can't set the keys of a single request. So each provider gets a client, and all use the connections
- * of the first.
- */
-class Clients {
-  readonly #first: S3Client;
-  readonly #byProvider = new WeakMap<KeyProvider, S3Client>();
+/** Keeps one S3 client per credential provider, because the SDK can't set credentials for a single request. All clients share the connections of the first client. */
+class S3ClientPool {
+  readonly #firstClient: S3Client;
+  readonly #clientsByProvider = new WeakMap<KeyProvider, S3Client>();
 
   constructor(
     private readonly config: S3Config,
     private readonly idleMs: number,
     private readonly connectMs: number,
   ) {
-    this.#first = createClient(config, idleMs, connectMs);
-    this.#byProvider.set(config.credentials, this.#first);
+    this.#firstClient = createClient(config, idleMs, connectMs);
+    this.#clientsByProvider.set(config.credentials, this.#firstClient);
   }
 
   with(credentials: KeyProvider): S3Client {
     const client =
-      this.#byProvider.get(credentials) ??
-      createClient({ ...this.config, credentials }, this.idleMs, this.connectMs, this.#first);
-    this.#byProvider.set(credentials, client);
+      this.#clientsByProvider.get(credentials) ??
+      createClient({ ...this.config, credentials }, this.idleMs, this.connectMs, this.#firstClient);
+    this.#clientsByProvider.set(credentials, client);
     return client;
   }
 
   destroy(): void {
-    this.#first.destroy();
+    this.#firstClient.destroy();
   }
 }
 
@@ -408,13 +387,13 @@ function createClient(
   { endpoint, region, credentials, connections }: S3Config,
   idleMs: number,
   connectMs: number,
-  sharesWith?: S3Client,
+  clientToShareConnectionsWith?: S3Client,
 ): S3Client {
   return new S3Client({
     region,
     credentials,
-    ignoreConfiguredEndpointUrls: true, // the config already includes them
-    // The SDK refuses another endpoint if a profile asks for Amazon's special ones.
+    ignoreConfiguredEndpointUrls: true, // the config already includes the configured endpoint URLs
+    // Dual-stack and FIPS endpoints are turned off, because the SDK refuses a custom endpoint if a profile enables them.
     ...(endpoint !== undefined && {
       endpoint,
       forcePathStyle: true,
@@ -422,10 +401,9 @@ function createClient(
       useFipsEndpoint: false,
     }),
     requestHandler:
-      sharesWith?.config.requestHandler ??
+      clientToShareConnectionsWith?.config.requestHandler ??
       new ProxyChoosingHandler(connections, { connectionTimeout: connectMs, socketTimeout: idleMs }),
-    // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a
-    // long outage.
+    // The SDK's retries are off, because this store retries requests itself. The SDK doesn't resume a broken read, and stops retrying after a long outage.
     maxAttempts: 1,
     // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.
     requestChecksumCalculation: "WHEN_REQUIRED",
@@ -449,11 +427,11 @@ export function isForbidden(error: unknown): boolean {
 }
 
 function isTemporary(failure: Failure): boolean {
-  const signs = [failure.name, failure.code, failure.$response?.statusCode];
+  const failureCodes = [failure.name, failure.code, failure.$response?.statusCode];
   return (
     isTransientError(failure) ||
     isThrottlingError(failure) ||
-    signs.some((sign) => TRANSIENT_CODES.includes(sign))
+    failureCodes.some((code) => TRANSIENT_CODES.includes(code))
   );
 }
 
@@ -479,10 +457,10 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
       CommonPrefixes = [],
       IsTruncated = false,
     } = await bucket.send(new ListObjectsV2Command({ Bucket, Prefix, Delimiter: "/" }));
-    // Consoles mark a directory by an empty object.
+    // Web consoles represent a directory as an empty object whose key ends with a slash. Such objects don't count.
     return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
-    // A user may have rights for only one of the two prefixes.
+    // The caller probes both the escaped and the unescaped form of the prefix, and a user may have rights for only one of them.
     if (isForbidden(error)) return false;
     throw error;
   }

@@ -15,16 +15,16 @@ import {
   type ProfileFiles,
 } from "./s3-profile";
 
-/** Returns the current keys. It renews them only if they have an expiry. */
+/** A credential provider of the AWS SDK, which returns the current access keys. It refreshes the keys only if they have an expiry time. */
 export type KeyProvider = ReturnType<typeof fromIni>;
 
 export interface KeySource {
   readonly credentials: KeyProvider;
   /** How to pick up rotated keys. Missing for keys from environment variables, which can't change. */
   readonly renewal?: {
-    /** Returns a text that changes with the files that the keys come from. */
+    /** Returns a fingerprint text that changes whenever the credential files change. */
     readonly readFiles: () => Promise<string>;
-    /** The result of `readFiles` before the first use of `credentials`. */
+    /** The content of the credential files before `credentials` was first used. */
     readonly firstFiles: string;
     readonly newProvider: () => KeyProvider;
   };
@@ -33,24 +33,23 @@ export interface KeySource {
 /** The resolved settings for one prefix of a bucket. */
 export interface S3Config extends KeySource {
   readonly bucket: string;
-  /** A prefix for all names, with a slash at the end; empty: none. */
+  /** The prefix of all object keys, with a slash at the end. It is empty if there is no prefix. */
   readonly prefix: string;
   /** The prefix as it stands in a URL, with `%20` for a space. */
   readonly escapedPrefix: string;
-  /** `undefined`: Amazon's own, which depends on the region. */
+  /** The endpoint URL. `undefined` means Amazon's endpoint for the region. */
   readonly endpoint: string | undefined;
   readonly region: string;
   readonly connections: ConnectionSettings;
 }
 
-/** These names stand for all regions of Amazon. */
+/** Amazon's global S3 host names, which don't select a particular region. */
 const AMAZON_GLOBAL_HOSTS = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
-/** Limits for the service that exchanges an identity for credentials, in milliseconds. */
-const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
+/** The timeouts, in milliseconds, for requests to STS and SSO, which exchange an identity for credentials. */
+const CREDENTIAL_EXCHANGE_TIMEOUTS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
 
 /**
- * Parses an `s3://` address. Settings that it doesn't give come from the variables and files of the AWS
- * tools.
+ * Parses an `s3://` address. Settings that the address doesn't give come from the environment variables and config files of the AWS tools.
  *
  * @throws {BlobStoreError}
  */
@@ -63,21 +62,21 @@ export async function resolveS3Config(
   const problem = s3AddressProblem(url);
   if (problem !== undefined) throw new BlobStoreError(displayUrl, problem);
   const profile = await readActiveProfile(displayUrl, warn);
-  // The SDK would not read AWS_DEFAULT_REGION, and has no default.
+  // The region is resolved here, because the SDK doesn't read AWS_DEFAULT_REGION and has no default region.
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
-  const address =
+  const endpointAddress =
     url.searchParams.get("endpoint") ??
     (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || profile["endpoint_url"]);
-  const endpoint = parseEndpoint(address ?? `https://${AMAZON_GLOBAL_HOSTS[0]}`);
+  const endpoint = parseEndpoint(endpointAddress ?? `https://${AMAZON_GLOBAL_HOSTS[0]}`);
   if (endpoint === undefined) throw new BlobStoreError(displayUrl, INVALID_ENDPOINT_MESSAGE);
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
-  const trust = await createTrustContext(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
-  const connections = { trust, proxies: readProxySettings(env, "S3", warn) };
+  const trustContext = await createTrustContext(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
+  const connections = { trust: trustContext, proxies: readProxySettings(env, "S3", warn) };
   const endpointPath = endpointBasePath(endpoint, url.host, warn);
   return {
     bucket: url.host,
-    prefix: escapedPrefix.replace(/(?:%[\da-f]{2})+/gi, unescaped),
+    prefix: escapedPrefix.replace(/(?:%[\da-f]{2})+/gi, decodePercentEscapes),
     escapedPrefix,
     endpoint: AMAZON_GLOBAL_HOSTS.includes(endpoint.host) ? undefined : `${endpoint.origin}${endpointPath}`,
     region: url.searchParams.get("region") || region,
@@ -86,18 +85,15 @@ export async function resolveS3Config(
   };
 }
 
-function unescaped(escapes: string): string {
+function decodePercentEscapes(escapes: string): string {
   try {
     return decodeURIComponent(escapes);
   } catch {
-    return escapes; // they are not UTF-8, so the percent sign was meant as it is
+    return escapes; // the escapes are not valid UTF-8, so the percent sign is literal
   }
 }
 
-/**
- * Returns the path that comes before the bucket in each request. Some providers show an endpoint with the
- * bucket in it.
- */
+/** Returns the endpoint's path, which comes before the bucket name in each request. Some providers display an endpoint URL that already includes the bucket. Such a path is ignored with a warning. */
 function endpointBasePath(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
   if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host)))
@@ -118,8 +114,9 @@ function profileFiles(): ProfileFiles {
 }
 
 /**
- * @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as
- *   those of the machine.
+ * Reads the profile that `AWS_PROFILE` names, or the default profile.
+ *
+ * @throws {BlobStoreError} The named profile doesn't exist. The SDK would silently fall back to other credentials, such as the machine's role.
  */
 async function readActiveProfile(displayUrl: string, warn: (text: string) => void): Promise<Profile> {
   const files = profileFiles();
@@ -147,8 +144,8 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     return {
       credentials: async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }),
     };
-  // Only STS and SSO get these options. The SDK fetches container and instance credentials without a proxy.
-  const clientConfig = { region, requestHandler: new ProxyChoosingHandler(connections, EXCHANGE_LIMITS) };
+  // Only the STS and SSO clients get these options. The SDK fetches container and instance credentials without a proxy.
+  const clientConfig = { region, requestHandler: new ProxyChoosingHandler(connections, CREDENTIAL_EXCHANGE_TIMEOUTS) };
   const tokenFile = env["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {
     const newProvider = (): KeyProvider =>
@@ -157,14 +154,13 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     const readFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
     return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
   }
-  // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for
-  // that than this variable.
+  // Turn off the EC2 instance role by default, so that forgotten credentials don't cause backups to be sent under the machine's role. This environment variable is the SDK's only switch for that.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
   const readFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));
   return {
     credentials: defaultProvider(settings),
-    // The whole chain would go on to the identity of the container or the machine while a file is missing.
+    // Renewal reads only the profile files. The SDK's full provider chain would fall back to the identity of the container or the machine while a file is missing.
     renewal: { readFiles, firstFiles: await readFiles(), newProvider: () => fromIni(settings) },
   };
 }

@@ -14,7 +14,7 @@ export interface ConnectionSettings {
  * because the SDK derives it.
  */
 export class ProxyChoosingHandler {
-  readonly #byProxy = new Map<string | undefined, NodeHttpHandler>();
+  readonly #handlersByProxy = new Map<string | undefined, NodeHttpHandler>();
 
   constructor(
     private readonly connections: ConnectionSettings,
@@ -24,34 +24,31 @@ export class ProxyChoosingHandler {
   readonly handle: NodeHttpHandler["handle"] = (request, options) => {
     const { protocol, hostname, port } = request;
     const proxy = proxyFor(`${protocol}//${hostname}:${port ?? ""}`, this.connections.proxies);
-    return this.#byProxy.getOrInsertComputed(proxy, () => this.#handlerFor(proxy)).handle(request, options);
+    return this.#handlersByProxy.getOrInsertComputed(proxy, () => this.#createHandler(proxy)).handle(request, options);
   };
 
   destroy(): void {
-    for (const handler of this.#byProxy.values()) handler.destroy();
+    for (const handler of this.#handlersByProxy.values()) handler.destroy();
   }
 
-  #handlerFor(proxy: string | undefined): NodeHttpHandler {
+  #createHandler(proxy: string | undefined): NodeHttpHandler {
     const { limits, connections } = this;
     const httpAgent = proxyAgentOptions(proxy);
-    // Only the agent can close a connection on which a proxy never opens the tunnel.
+    // The timeout is set on the HTTP agent, because only the agent can close a connection whose proxy never opens the CONNECT tunnel.
     const timeout = limits.socketTimeout ?? limits.requestTimeout;
     const httpsAgent = { ...httpAgent, secureContext: connections.trust, timeout };
     return new NodeHttpHandler({ ...limits, httpAgent, httpsAgent });
   }
 }
 
-/**
- * Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant
- * for another server does no harm.
- */
+/** Creates a TLS context that trusts the CAs of Node and of the system. The CAs in the file `bundlePath` are added to these, so that a bundle meant for another server does no harm. */
 export async function createTrustContext(
-  bundle: string | undefined,
+  bundlePath: string | undefined,
   warn: (text: string) => void,
 ): Promise<SecureContext> {
   const ca = new Set([...getCACertificates(), ...getCACertificates("system")]);
   try {
-    if (bundle) ca.add(String(await readSmallFileAsync(bundle)));
+    if (bundlePath) ca.add(String(await readSmallFileAsync(bundlePath)));
   } catch (error) {
     warn(`the CA bundle for S3 is ignored, because it can't be read: ${messageOf(error)}`);
   }

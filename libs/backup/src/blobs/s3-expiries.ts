@@ -4,17 +4,14 @@
 export interface S3Expiry {
   readonly source: "S3";
   readonly expiresAt: number;
-  /** The keys should have been renewed by then. */
+  /** The time by which the credentials should have been renewed. */
   readonly renewBy: number;
 }
 
 /** The open buckets of this thread. */
 export const OPEN_BUCKETS = new Set<{ expiry(): S3Expiry | undefined }>();
 
-/**
- * Returns the first expiry of the keys in use, if any has one. Regular calls keep the keys of an idle bucket
- * renewed.
- */
+/** Returns the earliest expiry among the S3 credentials in use, or an empty list if none expire. As a side effect, regular calls keep the credentials of an idle bucket renewed. */
 export function s3Expiries(): S3Expiry[] {
   return [...OPEN_BUCKETS]
     .flatMap((bucket) => bucket.expiry() ?? [])

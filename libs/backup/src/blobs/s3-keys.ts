@@ -1,136 +1,124 @@
-// A credential provider of the AWS SDK caches keys without an expiry for ever, and the SDK caches the profile
-// files. So rotated keys need a new provider. It can't simply replace the old one: a half-written secret
-// looks like a complete one, and new keys may take a while to become valid. So the keys that the server last
-// accepted stay as a fallback, until it accepts the new ones.
+// A credential provider of the AWS SDK caches access keys forever if they have no expiry, and the SDK caches the profile files. So rotated keys need a new provider. The new provider can't simply replace the old provider: a half-written secret looks complete, and new keys may take a while to become valid. So the keys that the server last accepted stay as a fallback, until the server accepts the new keys.
 import { systemClock, type Clock } from "@quorate/base";
 import type { S3Expiry } from "./s3-expiries";
 import type { KeyProvider, KeySource } from "./s3-config";
 
-type Keys = Awaited<ReturnType<KeyProvider>>;
+type AccessKeys = Awaited<ReturnType<KeyProvider>>;
 
-const CHECK_FILES_MS = 1000;
-/**
- * The minimum interval between calls of a provider, unless a file changes or a request needs keys. A provider
- * may call STS or run a program.
- */
+const FILE_CHECK_INTERVAL_MS = 1000;
+/** The minimum interval between calls of a credential provider, unless a file changes or a request needs keys. Calls are limited because a provider may contact STS or run a program. */
 const PROVIDER_POLL_MS = 10_000;
-/**
- * Keys are overdue for renewal this long before they expire. The SDK renews them five minutes before or
- * earlier.
- */
-const OVERDUE_MS = 4 * 60_000;
-/** The same margin for keys that live only minutes, as a fraction of their lifetime. */
+/** Access keys count as overdue for renewal this long before they expire. The SDK normally renews them at least five minutes before they expire. */
+const RENEWAL_OVERDUE_MARGIN_MS = 4 * 60_000;
+/** Access keys that live only for minutes count as overdue for renewal when this fraction of their lifetime is left. */
 const OVERDUE_FRACTION = 1 / 6;
 
-/** Chooses the keys for each request to a bucket. */
+/** Chooses the access keys for each request to a bucket, and picks up rotated keys. */
 export class S3Keys {
-  #newest: KeyProvider;
-  #accepted: KeyProvider;
-  /** The text of the files that the last provider was made from. */
-  #files: string | undefined;
-  #renewal: Promise<void> | undefined;
-  #checkedAt = -Infinity;
-  #refusedAt = -Infinity;
-  #polledAt = -Infinity;
+  #newestProvider: KeyProvider;
+  #lastAcceptedProvider: KeyProvider;
+  /** The content of the credential files from which the last provider was created. */
+  #lastFileContent: string | undefined;
+  #runningRenewal: Promise<void> | undefined;
+  #filesCheckedAt = -Infinity;
+  #renewedAfterRefusalAt = -Infinity;
+  #providerPolledAt = -Infinity;
   #expiry: S3Expiry | undefined;
 
   constructor(
     private readonly source: KeySource,
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {
-    this.#accepted = source.credentials;
-    this.#newest = source.credentials;
+    this.#lastAcceptedProvider = source.credentials;
+    this.#newestProvider = source.credentials;
   }
 
   /**
-   * Calls `send` with the newest keys, and with others if those are refused.
+   * Calls `send` with the newest access keys. If the server rejects them, retries with renewed keys or with the keys that it last accepted.
    *
    * @throws The error for the newest keys.
    */
   async use<T>(send: (provider: KeyProvider) => Promise<T>): Promise<T> {
-    this.#checkIfDue();
-    const tried = new Set<KeyProvider>();
-    let refusal: unknown;
-    for (let provider: KeyProvider | undefined = this.#newest; provider !== undefined;) {
-      const isNewest = provider === this.#newest;
+    this.#checkFilesIfDue();
+    const triedProviders = new Set<KeyProvider>();
+    let errorForNewestKeys: unknown;
+    for (let provider: KeyProvider | undefined = this.#newestProvider; provider !== undefined;) {
+      const isNewest = provider === this.#newestProvider;
       try {
         const result = await send(provider);
-        if (provider === this.#newest) this.#accepted = provider;
+        if (provider === this.#newestProvider) this.#lastAcceptedProvider = provider;
         return result;
       } catch (error) {
         if (!mayBeAuthFailure(error)) throw error;
-        if (isNewest) refusal = error;
+        if (isNewest) errorForNewestKeys = error;
       }
-      if (tried.size === 0) {
-        await this.#renewal; // it may have read the files before they changed
+      if (triedProviders.size === 0) {
+        await this.#runningRenewal; // a running renewal may have read the files before they changed
         await this.#renew(true);
       }
-      tried.add(provider);
-      provider = [this.#newest, this.#accepted].find((candidate) => !tried.has(candidate));
+      triedProviders.add(provider);
+      provider = [this.#newestProvider, this.#lastAcceptedProvider].find((candidate) => !triedProviders.has(candidate));
     }
-    throw refusal;
+    throw errorForNewestKeys;
   }
 
-  /**
-   * Returns the last known expiry of the keys, and renews them in the background. On its own, the SDK renews
-   * them only for a request.
-   */
+  /** Returns the last known expiry of the access keys, and renews the keys in the background. Without this call, the SDK renews keys only when a request needs them. */
   expiry(): S3Expiry | undefined {
-    this.#checkIfDue();
-    if (this.clock.now() - this.#polledAt >= PROVIDER_POLL_MS) {
-      this.#polledAt = Infinity;
-      const provider = this.#newest;
+    this.#checkFilesIfDue();
+    if (this.clock.now() - this.#providerPolledAt >= PROVIDER_POLL_MS) {
+      this.#providerPolledAt = Infinity;
+      const provider = this.#newestProvider;
       void tryGetKeys(provider).then((keys) => {
-        this.#polledAt = this.clock.now();
-        if (keys !== undefined && provider === this.#newest) this.#recordExpiry(keys);
+        this.#providerPolledAt = this.clock.now();
+        if (keys !== undefined && provider === this.#newestProvider) this.#recordExpiry(keys);
       });
     }
     return this.#expiry;
   }
 
-  /** Checks the credential files in the background, so that a slow disk never delays claiming the witness. */
-  #checkIfDue(): void {
-    if (this.clock.now() - this.#checkedAt < CHECK_FILES_MS) return;
-    this.#checkedAt = this.clock.now();
+  /** Checks the credential files for changes, at most once a second. The check runs in the background, so that a slow disk never delays a request to the witness store. */
+  #checkFilesIfDue(): void {
+    if (this.clock.now() - this.#filesCheckedAt < FILE_CHECK_INTERVAL_MS) return;
+    this.#filesCheckedAt = this.clock.now();
     void this.#renew(false);
   }
 
   #renew(wasRefused: boolean): Promise<void> {
-    return (this.#renewal ??= this.#takeNewKeys(wasRefused).finally(() => (this.#renewal = undefined)));
+    return (this.#runningRenewal ??= this.#loadRotatedKeys(wasRefused).finally(() => (this.#runningRenewal = undefined)));
   }
 
-  async #takeNewKeys(wasRefused: boolean): Promise<void> {
+  async #loadRotatedKeys(wasRefused: boolean): Promise<void> {
     const { renewal } = this.source;
     if (renewal === undefined) return;
-    const files = await renewal.readFiles();
-    if (files === (this.#files ?? renewal.firstFiles)) {
-      if (!wasRefused || this.clock.now() - this.#refusedAt < PROVIDER_POLL_MS) return;
-      this.#refusedAt = this.clock.now();
+    const fileContent = await renewal.readFiles();
+    if (fileContent === (this.#lastFileContent ?? renewal.firstFiles)) {
+      if (!wasRefused || this.clock.now() - this.#renewedAfterRefusalAt < PROVIDER_POLL_MS) return;
+      this.#renewedAfterRefusalAt = this.clock.now();
     }
-    this.#files = files;
+    this.#lastFileContent = fileContent;
     const provider = renewal.newProvider();
-    const [keys, old] = await Promise.all([tryGetKeys(provider), tryGetKeys(this.#newest)]);
-    if (keys === undefined || (old !== undefined && serializeKeys(keys) === serializeKeys(old))) return;
-    this.#newest = provider;
+    const [keys, previousKeys] = await Promise.all([tryGetKeys(provider), tryGetKeys(this.#newestProvider)]);
+    if (keys === undefined || (previousKeys !== undefined && serializeKeys(keys) === serializeKeys(previousKeys))) return;
+    this.#newestProvider = provider;
     this.#recordExpiry(keys);
   }
 
-  #recordExpiry({ expiration }: Keys): void {
+  #recordExpiry({ expiration }: AccessKeys): void {
     const expiresAt = expiration?.getTime() || undefined;
     if (expiresAt === undefined) this.#expiry = undefined;
     else if (expiresAt !== this.#expiry?.expiresAt) {
-      const marginMs = Math.min(OVERDUE_MS, OVERDUE_FRACTION * Math.max(0, expiresAt - Date.now()));
+      const marginMs = Math.min(RENEWAL_OVERDUE_MARGIN_MS, OVERDUE_FRACTION * Math.max(0, expiresAt - Date.now()));
       this.#expiry = { source: "S3", expiresAt, renewBy: expiresAt - Math.round(marginMs) };
     }
   }
 }
 
-/** Calls a provider, and ignores its failure. The next request reports that. */
-function tryGetKeys(provider: KeyProvider): Promise<Keys | undefined> {
+/** Returns the provider's access keys, or `undefined` if the provider fails. The next request reports the failure. */
+function tryGetKeys(provider: KeyProvider): Promise<AccessKeys | undefined> {
   return provider().catch(() => undefined);
 }
 
-function serializeKeys({ accessKeyId, secretAccessKey, sessionToken }: Keys): string {
+function serializeKeys({ accessKeyId, secretAccessKey, sessionToken }: AccessKeys): string {
   return [accessKeyId, secretAccessKey, sessionToken].join();
 }
 

@@ -2,25 +2,25 @@
 export interface RetryStatus extends Disposable {
   /** Records that an attempt failed, and that another one follows. */
   recordFailure(reason: string): void;
-  /** The request makes progress again. */
+  /** Clears the recorded failure, because the request makes progress again. */
   clear(): void;
 }
 
 /** Tracks which requests are being retried, and why. */
 export class S3RetryTracker {
-  /** In the order of their last failures. */
-  readonly #reasons = new Map<RetryStatus, string>();
+  /** The last failure reason of each request that is being retried, in the order of these failures. */
+  readonly #failureReasonsByRequest = new Map<RetryStatus, string>();
 
   /** The reason of the last failure among the requests that are being retried. */
   get lastReason(): string | undefined {
-    return [...this.#reasons.values()].at(-1);
+    return [...this.#failureReasonsByRequest.values()].at(-1);
   }
 
   trackRequest(): RetryStatus {
-    const clear = (): void => void this.#reasons.delete(request);
+    const clear = (): void => void this.#failureReasonsByRequest.delete(request);
     const recordFailure = (reason: string): void => {
       clear();
-      this.#reasons.set(request, reason);
+      this.#failureReasonsByRequest.set(request, reason);
     };
     const request: RetryStatus = { recordFailure, clear, [Symbol.dispose]: clear };
     return request;

@@ -8,28 +8,29 @@ import type { BackupKey } from "../backup-key";
 import { HISTORY_FIELDS, type BackupLineage } from "../lineage";
 import { isSealValid } from "../seal";
 
-const history = z.object(HISTORY_FIELDS);
+const historyFieldsSchema = z.object(HISTORY_FIELDS);
 
 /**
- * @param key That of the backup. Without it the blob of an encrypted backup is read but not authenticated,
- *   like its manifest.
+ * Decodes the `lineage` blob of a format 2 backup, which identifies the backup's cluster history.
+ *
+ * @param key The backup's encryption key. Without it, the blob of an encrypted backup is read but not authenticated, like its manifest.
  */
 export function decodeLineageBlob(
   backup: { readonly id: string; readonly clusterId: bigint; readonly encryption: object | undefined },
   bytes: Uint8Array,
   key: BackupKey | undefined,
 ): BackupLineage {
-  const [body = "", seal = ""] = Buffer.from(bytes).toString("utf8").split("\n");
-  if ((backup.encryption === undefined || key !== undefined) && !isSealValid(body, seal, key)) return {};
-  const { lineage, ...rest } = history.parse(parseHistoryFields(body, backup.id));
-  return lineage ? { ...rest, lineage: { ...lineage, clusterId: backup.clusterId } } : {};
+  const [body = "", authenticationLine = ""] = Buffer.from(bytes).toString("utf8").split("\n");
+  if ((backup.encryption === undefined || key !== undefined) && !isSealValid(body, authenticationLine, key)) return {};
+  const { lineage, ...otherFields } = historyFieldsSchema.parse(parseHistoryFields(body, backup.id));
+  return lineage ? { ...otherFields, lineage: { ...lineage, clusterId: backup.clusterId } } : {};
 }
 
-/** Returns the JSON that a manifest of today would have for the text of this backup. It checks no seal. */
+/** Converts the lineage text of an old backup into the history fields of a current manifest. The text's hash or HMAC is not checked here. */
 export function parseHistoryFields(text: string, id: string): object {
   const { format, backup, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
   const fields = { lineage, branch, endDigest, keyCount, isLeaderless };
-  return format === 1 && backup === id && history.safeParse(fields).success ? fields : {};
+  return format === 1 && backup === id && historyFieldsSchema.safeParse(fields).success ? fields : {};
 }
 
 function parseFirstLine(text: string): Record<string, unknown> {

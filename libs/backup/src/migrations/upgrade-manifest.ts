@@ -1,26 +1,22 @@
-/**
- * Reads the manifests of formats 1 to 3. Format 2 is that of a chain, and format 3 that of a stream. Format 1
- * has the fields and the data of format 2: the higher number only kept out builds that took two backups of
- * one revision for equal.
- */
+/** Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3 describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. The number was raised only to lock out builds that treated two backups of one revision as equal. */
 import * as z from "zod";
 import { packTimestamps } from "../packed-timestamps";
 import { parseHistoryFields } from "./lineage-blob";
 
-/** Tells apart the histories of one cluster id, even if the blob `lineage` is lost. */
+/** Tells apart backup histories that have the same cluster id, even if a backup's `lineage` blob is lost. `mark` is the cluster's random nonce. */
 export interface HistoryLabel {
   readonly mark: number | undefined;
   readonly rollbacks: number;
 }
 
-/** Format 2 has the label at the end of its field `version`, as SemVer's build metadata. */
-const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
+/** Matches the history label, which format 2 appends to the manifest's `version` field as SemVer build metadata. */
+const HISTORY_LABEL_PATTERN = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
-const count = z.int().nonnegative();
+const nonNegativeInt = z.int().nonnegative();
 const chainManifestSchema = z.looseObject({
   formatVersion: z.literal([1, 2]),
   version: z.string(),
-  marks: z.array(z.strictObject({ time: count, revision: count })),
+  marks: z.array(z.strictObject({ time: nonNegativeInt, revision: nonNegativeInt })),
 });
 const streamManifestSchema = z.looseObject({
   formatVersion: z.literal(3),
@@ -28,22 +24,19 @@ const streamManifestSchema = z.looseObject({
   lineageText: z.string(),
 });
 
-/**
- * Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema
- * refuses it.
- */
+/** Converts the JSON of an old manifest to the current fields. Invalid JSON is returned unchanged, so that the current schema rejects it. */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
   const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  const streamFields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
-  if (streamFields !== undefined) {
-    const { lineageText, ...fields } = streamFields;
-    return { json: { ...fields, ...parseHistoryFields(lineageText, streamFields.id) } };
+  const format3Fields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
+  if (format3Fields !== undefined) {
+    const { lineageText, ...fields } = format3Fields;
+    return { json: { ...fields, ...parseHistoryFields(lineageText, format3Fields.id) } };
   }
   const fields = format === 1 || format === 2 ? chainManifestSchema.safeParse(json).data : undefined;
   if (fields === undefined) return { json };
-  const [, mark, rollbacks] = LABEL.exec(fields.version) ?? [];
+  const [, clusterNonce, rollbacks] = HISTORY_LABEL_PATTERN.exec(fields.version) ?? [];
   return {
-    json: { ...fields, version: fields.version.replace(LABEL, ""), marks: packTimestamps(fields.marks) },
-    ...(mark && { label: { mark: Number(mark) || undefined, rollbacks: Number(rollbacks) } }),
+    json: { ...fields, version: fields.version.replace(HISTORY_LABEL_PATTERN, ""), marks: packTimestamps(fields.marks) },
+    ...(clusterNonce && { label: { mark: Number(clusterNonce) || undefined, rollbacks: Number(rollbacks) } }),
   };
 }

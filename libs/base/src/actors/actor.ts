@@ -10,10 +10,7 @@ export interface ActorRef<M> {
   tell(message: M): void;
 }
 
-/**
- * Handles one message at a time, synchronously. State that was read before an `await` may be outdated after
- * it.
- */
+/** An actor handles one message at a time, synchronously. It must not `await`, because state that was read before an `await` may be outdated afterwards. */
 export interface Actor<M> {
   receive(message: M): void;
   /**

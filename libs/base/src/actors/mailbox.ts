@@ -6,13 +6,9 @@ import type { Actor, ActorRef } from "./actor";
 export interface MailboxOptions {
   /** The actor's name, for error messages. */
   readonly name: string;
-  /**
-   * The maximum number of waiting messages. One more is an invariant error, which ends the process, because
-   * an open mailbox never drops messages. So code that accepts work from outside must refuse it before the
-   * mailbox is full.
-   */
+  /** The maximum number of waiting messages. An open mailbox never drops messages, so exceeding the capacity is an invariant error, which ends the process. Code that accepts work from outside must therefore refuse the work before the mailbox is full. */
   readonly capacity: number;
-  /** How many messages the actor handles in one turn, before it yields to other tasks. */
+  /** The maximum number of messages that the actor handles in one batch (a turn), before it yields to other tasks. */
   readonly turnMax: number;
 }
 
@@ -22,8 +18,8 @@ export interface MailboxOptions {
  */
 export class Mailbox<M> implements ActorRef<M> {
   readonly #queue = new Deque<M>();
-  #scheduled = false;
-  #closed = false;
+  #isRunScheduled = false;
+  #isClosed = false;
 
   constructor(
     private readonly options: MailboxOptions,
@@ -35,33 +31,33 @@ export class Mailbox<M> implements ActorRef<M> {
   }
 
   tell(message: M): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     invariant(this.#queue.size < this.options.capacity, "a mailbox never outgrows its capacity", {
       actor: this.options.name,
       capacity: this.options.capacity,
     });
     this.#queue.push(message);
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    this.dependencies.scheduler.post(this.#run);
+    if (this.#isRunScheduled) return;
+    this.#isRunScheduled = true;
+    this.dependencies.scheduler.post(this.#deliverBatch);
   }
 
-  /** Drops all waiting and later messages. */
+  /** Closes the mailbox. Waiting messages and all later messages are dropped. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#queue.drain();
   }
 
-  readonly #run = (): void => {
+  readonly #deliverBatch = (): void => {
     const { actor, scheduler } = this.dependencies;
-    for (let handled = 0; handled < this.options.turnMax && !this.#closed; handled += 1) {
+    for (let handledCount = 0; handledCount < this.options.turnMax && !this.#isClosed; handledCount += 1) {
       const message = this.#queue.shift();
       if (message === undefined) break;
       actor.receive(message);
     }
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     actor.turnEnded?.();
-    this.#scheduled = this.#queue.size > 0;
-    if (this.#scheduled) scheduler.post(this.#run);
+    this.#isRunScheduled = this.#queue.size > 0;
+    if (this.#isRunScheduled) scheduler.post(this.#deliverBatch);
   };
 }

@@ -13,9 +13,9 @@ export const systemClock: Clock = {
  */
 export const backgroundClock: Clock = {
   now: () => systemClock.now(),
-  setTimer(milliseconds, fire) {
-    // eslint-disable-next-line no-restricted-syntax -- the times are at most a minute
-    const timer = setTimeout(fire, milliseconds).unref();
+  setTimer(milliseconds, task) {
+    // eslint-disable-next-line no-restricted-syntax -- the delays are at most a minute
+    const timer = setTimeout(task, milliseconds).unref();
     return { cancel: () => clearTimeout(timer) };
   },
 };

@@ -7,10 +7,7 @@ interface ScheduledTask {
   cancelled: boolean;
 }
 
-/**
- * Simulated time, which passes only in `step` and `advance`. The same calls always run tasks in the same
- * order: by time, and then in the order in which they were set. A posted task is a timer without delay.
- */
+/** A simulated clock and scheduler, whose time passes only in `step` and `advance`. Tasks run in a deterministic order: by due time, and then in the order in which they were scheduled. A posted task is treated as a timer without delay. */
 export class VirtualTime implements Clock, Scheduler {
   #now = 0;
   #nextSequence = 0;
@@ -41,9 +38,9 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   /**
-   * Moves the time to the next task and runs it.
+   * Advances the time to the next scheduled task, and runs that task.
    *
-   * @returns False if there is none.
+   * @returns False if no task is scheduled.
    */
   step(): boolean {
     for (let scheduled = this.#pop(); scheduled !== undefined; scheduled = this.#pop()) {
@@ -60,12 +57,12 @@ export class VirtualTime implements Clock, Scheduler {
    * period.
    */
   advance(durationMs: number): void {
-    const end = this.#now + durationMs;
-    for (let next = this.#heap[0]; next !== undefined && next.dueAt <= end; next = this.#heap[0]) {
+    const endTime = this.#now + durationMs;
+    for (let next = this.#heap[0]; next !== undefined && next.dueAt <= endTime; next = this.#heap[0]) {
       if (next.cancelled) this.#pop();
       else this.step();
     }
-    this.#now = Math.max(this.#now, end);
+    this.#now = Math.max(this.#now, endTime);
   }
 
   #push(scheduled: ScheduledTask): void {

@@ -2,10 +2,10 @@ import { SERVICE_NAME, type ClusterName } from "@quorate/protocol";
 import { brokerPermissions, Subjects } from "@quorate/wire";
 import { quoted } from "./broker-config";
 
-/** Another account of the brokers, whose users are applications of the cluster. */
+/** A NATS account other than the cluster's own account. Its users are applications that use the cluster. */
 export interface ImportingAccount {
   readonly name: string;
-  /** For each of its users, the subject token that identifies the user's inboxes. */
+  /** For each user of the account, the subject token that identifies the user's inboxes. */
   readonly inboxTokens: readonly string[];
   /**
    * The key prefixes whose change events the account may subscribe to. Default: all events that are
@@ -25,32 +25,28 @@ export interface AccountStream {
 export interface ClusterAccount {
   readonly cluster: ClusterName;
   readonly name: string;
-  /** The subject tokens that identify the inboxes of its gateways and fan-outs. */
+  /** The subject tokens that identify the inboxes of the cluster's gateways and watch fan-outs. */
   readonly serverInboxTokens: readonly string[];
 }
 
-/**
- * Returns the subjects that must be exported between the two accounts. Requests are exported as streams too,
- * not as services. The broker then keeps their reply subjects, so a response may have several parts and take
- * any time. No subject may match one of the other direction, or the broker finds an import cycle.
- */
-export function accountStreams(own: ClusterAccount, other: ImportingAccount): AccountStream[] {
-  const subjects = new Subjects(own.cluster);
-  const permissions = other.inboxTokens.map((user) =>
-    brokerPermissions(own.cluster, { roles: ["client"], user, eventPrefixes: other.eventPrefixes }),
+/** Returns the subjects that must be exported between the cluster's NATS account and an application account. Requests are exported as NATS streams too, not as services. The broker then keeps their reply subjects, so a response may have several parts and take any time. The subjects of the two directions must not overlap, or the broker reports an import cycle. */
+export function accountStreams(clusterAccount: ClusterAccount, applicationAccount: ImportingAccount): AccountStream[] {
+  const subjects = new Subjects(clusterAccount.cluster);
+  const permissions = applicationAccount.inboxTokens.map((user) =>
+    brokerPermissions(clusterAccount.cluster, { roles: ["client"], user, eventPrefixes: applicationAccount.eventPrefixes }),
   );
-  const requests = permissions
+  const requestSubjects = permissions
     .flatMap(({ publish }) => publish)
     .filter((subject) => !subject.startsWith("$SRV.") && !subject.startsWith(subjects.inbox("")));
-  const toCluster = [
-    ...requests,
-    ...own.serverInboxTokens.map((login) => `${subjects.inbox(login)}.*.s.*`),
+  const subjectsToCluster = [
+    ...requestSubjects,
+    ...clusterAccount.serverInboxTokens.map((inboxToken) => `${subjects.inbox(inboxToken)}.*.s.*`),
     `$SRV.*.${SERVICE_NAME.gateway}`,
   ];
-  const fromCluster = permissions.flatMap(({ subscribe }) => subscribe.map(({ subject }) => subject));
+  const subjectsFromCluster = permissions.flatMap(({ subscribe }) => subscribe.map(({ subject }) => subject));
   return [
-    ...[...new Set(toCluster)].map((subject) => ({ from: other.name, to: own.name, subject })),
-    ...[...new Set(fromCluster)].map((subject) => ({ from: own.name, to: other.name, subject })),
+    ...[...new Set(subjectsToCluster)].map((subject) => ({ from: applicationAccount.name, to: clusterAccount.name, subject })),
+    ...[...new Set(subjectsFromCluster)].map((subject) => ({ from: clusterAccount.name, to: applicationAccount.name, subject })),
   ];
 }
 

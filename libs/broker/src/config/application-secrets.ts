@@ -1,12 +1,9 @@
 /**
- * Decides which secrets in the directory of `--nats-clients` give access.
+ * Decides which application secrets in the directory of `--nats-clients` give access to the broker.
  *
- * Deleting the secret of a removed application would not be enough: operators copy the directory over its
- * older copy at each member, and the file would stay there. So `quorate broker-config` keeps a list beside
- * the secrets, which says of each file whether it is admitted or removed. Only an admitted file gives access,
- * so a list that is missing or older than the secrets lets no removed application in.
+ * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, so the file would stay there. Therefore `quorate broker-config` keeps a list (`applications.txt`) beside the secrets, which marks each file as admitted or removed. Only an admitted file gives access. So a removed application gets no access even if the list is missing or older than the secrets.
  *
- * Only `quorate init` asks the list to admit administrators.
+ * Only `quorate init` writes a list that also admits administrators.
  */
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
 import { readdirSync, writeFileSync } from "node:fs";
@@ -21,14 +18,14 @@ import { readEventPrefixes, secretFileNames, findSecretPath } from "./credential
 /** The content of `applications.txt`: whether each secret gives access, by the name of its file. */
 export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 
-/** The names that `quorate broker-config --clients` gives to secrets. */
+/** Matches the file names that `quorate broker-config --clients` gives to application secrets. */
 const CLIENT_SECRET_FILE = /^(client-.+)\.(?:nkey|password)$/;
 const ADMIN_SECRET_FILE = /^(admin-.+)\.nkey$/;
-const LIST_FILE = "applications.txt";
-const LIST_LINE =
+const SECRET_LIST_FILE_NAME = "applications.txt";
+const SECRET_LIST_LINE_PATTERN =
   /^(admitted|removed)\s+((?:client|admin)-(?:(?!\.(?:nkey|password)\s).)+\.(?:nkey|password))$/;
-/** The last line of the list. If it is missing, the list was copied only in part. */
-const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
+/** The last line of `applications.txt`. If this line is missing, the file was copied only in part. */
+const SECRET_LIST_LAST_LINE = "# Written by `quorate broker-config` for members with --nats-clients.";
 
 /**
  * Writes `applications.txt`. It admits the secrets of `users`, and marks those of all other applications as
@@ -46,30 +43,28 @@ export function writeSecretList(
 ): string[] {
   const previousList = parseSecretList(readListText(directory) ?? "");
   const existingFiles = listFiles(directory);
-  const admitted = users.map((name) => basename(findSecretPath(directory, name)));
+  const admittedFiles = users.map((name) => basename(findSecretPath(directory, name)));
   const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFileNames);
   const files = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
     (file) => CLIENT_SECRET_FILE.test(file) || (admitsAdmins && ADMIN_SECRET_FILE.test(file)),
   );
   if (files.length === 0) return [];
-  const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
-  writeFileSync(join(directory, LIST_FILE), [...lines.sort(), LIST_END, ""].join("\n"));
+  const lines = files.map((file) => `${admittedFiles.includes(file) ? "admitted" : "removed"} ${file}`);
+  writeFileSync(join(directory, SECRET_LIST_FILE_NAME), [...lines.sort(), SECRET_LIST_LAST_LINE, ""].join("\n"));
   return files
     .filter(
       (file) =>
-        existingFiles.includes(file) && !admitted.includes(file) && previousList.get(file) !== "removed",
+        existingFiles.includes(file) && !admittedFiles.includes(file) && previousList.get(file) !== "removed",
     )
     .map((file) => join(directory, file));
 }
 
 /**
- * Returns the broker's users for the applications whose secrets are in `directory`. There are none if all
- * were removed.
+ * Returns the broker users for the admitted applications whose secrets are in `directory`. The result is empty if all applications were removed.
  *
- * @param onUnlisted Gets each secret of an application that the list doesn't name.
- * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
- * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets
- *   are missing.
+ * @param onUnlisted Called for each application secret that `applications.txt` doesn't name.
+ * @param options With `mayBeEmpty`, a directory without secrets is not an error. `list` replaces the directory's `applications.txt`.
+ * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
  */
 export function readApplicationLogins(
   directory: string,
@@ -80,31 +75,31 @@ export function readApplicationLogins(
   const list = options.list ?? readSecretList(directory);
   if (list === undefined && existingFiles.some((file) => CLIENT_SECRET_FILE.test(file)))
     throw new BrokerAccessError(
-      `--nats-clients: ${directory} has no ${LIST_FILE}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
+      `--nats-clients: ${directory} has no ${SECRET_LIST_FILE_NAME}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
     );
   for (const file of existingFiles)
     if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(directory, file));
-  const files = existingFiles.filter((file) => list?.get(file) === "admitted");
-  const names = new Set(files.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
+  const admittedFiles = existingFiles.filter((file) => list?.get(file) === "admitted");
+  const applicationNames = new Set(admittedFiles.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
   const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
-  if (names.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
+  if (applicationNames.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${directory} has no secret of an application. Write them with quorate broker-config --clients`,
     );
-  const admins = files.flatMap((file): BrokerLogin[] => {
+  const admins = admittedFiles.flatMap((file): BrokerLogin[] => {
     const name = ADMIN_SECRET_FILE.exec(file)?.[1];
     return name === undefined
       ? []
       : [{ name, roles: ["admin"], ...readBrokerIdentity(join(directory, file)) }];
   });
-  const applications = [...names].map((name): BrokerLogin => ({
+  const applications = [...applicationNames].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
     eventPrefixes: readEventPrefixes(directory, name)?.map(eventPrefixBytes),
     ...readBrokerIdentity(
       join(
         directory,
-        secretFileNames(name).find((file) => files.includes(file))!,
+        secretFileNames(name).find((file) => admittedFiles.includes(file))!,
       ),
     ),
   }));
@@ -112,35 +107,33 @@ export function readApplicationLogins(
 }
 
 /**
- * Returns the list in `directory`, if there is one.
+ * Reads `applications.txt`, the list of admitted and removed secrets. Returns `undefined` if the directory has no such file.
  *
- * @throws {BrokerAccessError} It is incomplete or unreadable.
+ * @throws {BrokerAccessError} The file is incomplete or unreadable.
  */
 export function readSecretList(directory: string): SecretList | undefined {
   const text = readListText(directory);
-  if (text?.includes(LIST_END) === false)
+  if (text?.includes(SECRET_LIST_LAST_LINE) === false)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(directory, LIST_FILE)} is incomplete. Copy it again, or run quorate broker-config again`,
+      `--nats-clients: ${join(directory, SECRET_LIST_FILE_NAME)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
-  // Another line may admit the application that this one removes.
+  // A malformed "removed" line must not be ignored, because another line may admit the application that it was meant to remove.
   const malformedLine = linesWithoutComments(text).find(
-    (line) => /removed/i.test(line) && !LIST_LINE.test(line),
+    (line) => /removed/i.test(line) && !SECRET_LIST_LINE_PATTERN.test(line),
   );
   if (malformedLine !== undefined)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(directory, LIST_FILE)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
+      `--nats-clients: ${join(directory, SECRET_LIST_FILE_NAME)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
     );
   return parseSecretList(text);
 }
 
-/**
- * Parses the text of `applications.txt`. A file that is named twice is removed if one of its lines says so.
- */
+/** Parses the text of `applications.txt`. If a secret file is listed twice, "removed" wins over "admitted". */
 function parseSecretList(text: string): SecretList {
   const list = new Map<string, "admitted" | "removed">();
   for (const line of linesWithoutComments(text)) {
-    const [, state, file] = LIST_LINE.exec(line) ?? [];
+    const [, state, file] = SECRET_LIST_LINE_PATTERN.exec(line) ?? [];
     if (file !== undefined && list.get(file) !== "removed")
       list.set(file, state === "admitted" ? "admitted" : "removed");
   }
@@ -153,7 +146,7 @@ function linesWithoutComments(text: string): string[] {
 }
 
 function readListText(directory: string): string | undefined {
-  const path = join(directory, LIST_FILE);
+  const path = join(directory, SECRET_LIST_FILE_NAME);
   try {
     return decodeTextFile(readSmallFile(path));
   } catch (cause) {

@@ -14,23 +14,17 @@ export interface BrokerPlan {
   readonly entranceUrl?: string | undefined;
   /** The routes to other brokers. Default: the broker runs standalone. */
   readonly routes?: RoutesPlan;
-  /** A client with more unread bytes is disconnected. Default: 64 MiB. */
+  /** The broker's `max_pending`: a client with more unread bytes is disconnected as a slow consumer. Default: 64 MiB. */
   readonly pendingBytesMax?: number;
-  /**
-   * The broker's limit of open files. It refuses clients before it has none left for other brokers. Default:
-   * no limit.
-   */
+  /** The broker's limit of open files. Client connections are capped below this limit, so that file descriptors remain for routes to other brokers. Default: no limit. */
   readonly filesMax?: number | undefined;
-  /**
-   * The configuration block with the broker's users. Messages from other brokers are not checked again.
-   * Default: everybody may use every subject.
-   */
+  /** The configuration block with the broker's users and their permissions. Messages that arrive from other brokers are not checked against it. Default: everybody may use every subject. */
   readonly users?: string | undefined;
 }
 
 /** How a broker forms a cluster with others. */
 export interface RoutesPlan {
-  /** Brokers refuse connections from a cluster with another name. */
+  /** The NATS cluster name. Brokers refuse routes from a cluster with another name. */
   readonly cluster: string;
   /** Listen address for the other brokers: `http(s)://HOST:PORT`. */
   readonly peerUrl: string;
@@ -39,12 +33,9 @@ export interface RoutesPlan {
   /** Addresses of the other brokers. */
   readonly peers: readonly string[];
   readonly tls?: BrokerTls | undefined;
-  /** Applications don't learn the addresses of other brokers. */
+  /** If true, the broker doesn't advertise the addresses of other brokers to applications. */
   readonly hidesBrokers?: boolean;
-  /**
-   * From 2.10 on, a broker opens a pool of four connections to each other broker, and pings on all of them.
-   * Quorate's one account uses only one. True turns the pool off; earlier versions refuse that setting.
-   */
+  /** True turns off route pooling. From version 2.10 on, nats-server opens four connections to each other broker, and pings on all of them, although Quorate's single account uses only one. Earlier versions refuse this setting. */
   readonly withoutPool?: boolean;
   /**
    * If true, the broker sends its INFO to other brokers, but refuses their logins until
@@ -82,10 +73,10 @@ export function brokerConfig({
 }: BrokerPlan): string {
   const connectionsMax = Math.floor(filesMax * CLIENT_FILES_FRACTION);
   return [
-    // The broker refuses spaces. The suffix lets clients send passwords.
+    // The name is URL-encoded, because nats-server refuses spaces in it. The suffix declares that this broker's clients can't read each other's messages, so clients may send passwords.
     `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
     `listen: ${quoted(hostAndPort(listenUrl))}`,
-    // Commands with --data-dir read this line.
+    // This comment line records the NATS proxy's address. CLI commands that are given --data-dir read it.
     ...(entranceUrl === undefined ? [] : [`# entrance: ${entranceUrl}`]),
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
     `max_payload: ${MAX_PAYLOAD}`,
@@ -107,17 +98,17 @@ function clusterLines({
   isLocked,
 }: RoutesPlan): string[] {
   return [
-    // Closes a dead connection after some seconds, also one to another broker. By default that takes minutes.
+    // These ping settings close a dead connection to a client or another broker within seconds. With the defaults that takes minutes.
     "ping_interval: 2s",
     "ping_max: 2",
     "cluster {",
     `  name: ${quoted(cluster)}`,
     `  listen: ${quoted(hostAndPort(peerUrl))}`,
-    ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(authority(advertisedPeerUrl))}`]),
+    ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(urlAuthority(advertisedPeerUrl))}`]),
     routesLine(peers),
     ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
     ...(withoutPool === true ? ["  pool_size: -1"] : []),
-    ...(isLocked === true ? [lockLine()] : []),
+    ...(isLocked === true ? [routeLockLine()] : []),
     ...(tls === undefined ? [] : tlsLines(tls)),
     "}",
   ];
@@ -136,43 +127,40 @@ function tlsLines({ cert, key, trustedCa, cipherSuites }: BrokerTls): string[] {
   ];
 }
 
-/** Returns a configuration in which the broker connects to other brokers than before. */
+/** Returns the configuration with its list of routes replaced by `peers`. */
 export function withRoutes(config: string, peers: readonly string[]): string {
   return config.replace(/^ {2}routes: .*$/m, () => routesLine(peers));
 }
 
-/** Returns a configuration without the lock of {@link RoutesPlan.isLocked}. */
+/** Returns the configuration without the line that refuses all routes from other brokers (see {@link RoutesPlan.isLocked}). */
 export function withOpenRoutes(config: string): string {
   return config.replace(/^ {2}authorization \{ user: locked, .*\n/m, "");
 }
 
 /** Returns a configuration in which the broker neither accepts routes nor connects to other brokers. */
 export function withLockedRoutes(config: string): string {
-  return withOpenRoutes(config).replace(/^ {2}routes: .*$/m, () => `${routesLine([])}\n${lockLine()}`);
+  return withOpenRoutes(config).replace(/^ {2}routes: .*$/m, () => `${routesLine([])}\n${routeLockLine()}`);
 }
 
-/** Returns the line that locks the routes. It demands a random password that nobody knows. */
-function lockLine(): string {
+/** Returns the configuration line that makes the broker refuse all routes. The line demands a random password that nobody knows. */
+function routeLockLine(): string {
   return `  authorization { user: locked, password: ${quoted(randomUUID())} }`;
 }
 
 function routesLine(peers: readonly string[]): string {
-  return `  routes: [${peers.map((url) => quoted(`nats://${authority(url)}`)).join(", ")}]`;
+  return `  routes: [${peers.map((url) => quoted(`nats://${urlAuthority(url)}`)).join(", ")}]`;
 }
 
 function hostAndPort(url: string): string {
-  return withZoneSeparator(authority(url), "%");
+  return withZoneSeparator(urlAuthority(url), "%");
 }
 
-/** Like {@link hostAndPort}, for an address that a broker reads as part of a URL. */
-function authority(url: string): string {
+/** Returns the host and port of a URL, with an IPv6 zone escaped as `%25`, for use inside another URL. */
+function urlAuthority(url: string): string {
   return withZoneSeparator(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
 }
 
-/**
- * Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed
- * here.
- */
+/** Quotes a string for the nats-server configuration. JSON has the same string syntax, except for `\uXXXX` escapes, which are not needed here. */
 export function quoted(text: string): string {
   return JSON.stringify(text);
 }

@@ -7,10 +7,10 @@ export type BrokerLogin = PlannedLogin & BrokerIdentity;
 
 /** A broker user that has no secret yet. */
 export interface PlannedLogin {
-  /** Appears only in a comment of the configuration. */
+  /** The user's name. It appears only in a comment of the broker's configuration. */
   readonly name: string;
   readonly roles: readonly BrokerRole[];
-  /** Member id in hex, for the role `node`; `*` allows any id. */
+  /** For the role `node`: the id of the member, in hexadecimal, that this user may act as. `*` allows any id. */
   readonly member?: string;
   /**
    * The key prefixes whose change events the user may subscribe to. Default: all events that are published.
@@ -23,19 +23,16 @@ export interface BrokerUsers {
   readonly logins: readonly BrokerLogin[];
   /** Accepts connections without credentials, with the permissions of a client. */
   readonly allowsAnonymous: boolean;
-  /**
-   * The password with which the NATS proxy logs in connections that have no credentials. Default: the broker
-   * itself lets them in.
-   */
+  /** The password with which the NATS proxy logs in connections that have no credentials. By default the broker itself accepts such connections. */
   readonly anonymousPassword?: string | undefined;
-  /** Like `eventPrefixes` of a login, for connections without credentials. */
+  /** The key prefixes whose change events connections without credentials may subscribe to. */
   readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-/** No user may use a subject that begins with this token. */
+/** A subject prefix that the broker denies to all users. The NATS proxy prepends it to a forbidden subject, so that the broker rejects the command. */
 export const REFUSED_PREFIX = "not-your-inbox";
-/** The groups of public subjects to which only services may subscribe. */
-const REQUEST_GROUPS = [
+/** The groups of public request subjects. Only the cluster's services may subscribe to these subjects. */
+const REQUEST_SUBJECT_GROUPS = [
   "kv",
   "lease",
   "auth",
@@ -51,7 +48,7 @@ const REQUEST_GROUPS = [
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one
  * account, so only their permissions separate them.
  *
- * @throws {TypeError} Two keys have the same beginning, so these users would share their inboxes.
+ * @throws {TypeError} The public keys of two users have the same prefix, so the users would share their inboxes.
  */
 export function formatBrokerUsers({
   cluster,
@@ -66,20 +63,20 @@ export function formatBrokerUsers({
     user: undefined,
     eventPrefixes,
   });
-  const guardedInbox = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
-  const anonymous = formatUser(
+  const anonymousInboxPermission = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
+  const anonymousUserLines = formatUser(
     "connections without credentials: client",
-    // The broker demands a password here, also if nobody has to give it.
+    // The configuration must give this user a password, even if `no_auth_user` means that no client has to send it.
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
-    { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, guardedInbox] },
+    { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, anonymousInboxPermission] },
   );
   const usesNoAuthUser = allowsAnonymous && anonymousPassword === undefined;
-  const text = formatAuthorization([...users, ...(allowsAnonymous ? anonymous : [])]);
+  const text = formatAuthorization([...users, ...(allowsAnonymous ? anonymousUserLines : [])]);
   return usesNoAuthUser ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
 /**
- * Returns a configuration with other applications than before.
+ * Returns the broker configuration with its application users replaced by `logins`.
  *
  * @throws {TypeError} As {@link formatBrokerUsers}.
  */
@@ -90,11 +87,11 @@ export function withApplications(
 ): string {
   return config
     .replace(/^ {4}# client-[^]*?^ {4}\}\n/gm, "")
-    .replace(/^ {2}users: \[$/m, (start) => [start, ...formatLogins(cluster, logins)].join("\n"));
+    .replace(/^ {2}users: \[$/m, (usersLine) => [usersLine, ...formatLogins(cluster, logins)].join("\n"));
 }
 
 /**
- * Returns the same users for the block of an account.
+ * Formats users and their permissions for an `accounts` block of the nats-server configuration.
  *
  * @throws {TypeError} As {@link formatBrokerUsers}.
  */
@@ -124,38 +121,36 @@ function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): str
 }
 
 /**
- * Returns the users of a development cluster's broker. Its applications can't read each other's responses or
- * impersonate a service. Unlike at a member's broker, they have an operator's permissions, and may use
- * subjects of their own.
+ * Returns the users of a development cluster's broker. Applications can't read each other's responses or impersonate a service. Unlike at a production member's broker, applications have an operator's permissions, and may use subjects of their own.
  *
  * @param serviceKey The public key that all services share.
  * @param password The password with which the NATS proxy logs the applications in.
  */
 export function formatDevelopmentUsers(cluster: string, serviceKey: string, password: string): string {
-  const denied = (subjects: readonly string[]): { deny: string[] } => ({
+  const denyPermission = (subjects: readonly string[]): { deny: string[] } => ({
     deny: [
       `${REFUSED_PREFIX}.>`,
       `q.${cluster}.>`,
       ...subjects.map((subject) => `quorate.${cluster}.${subject}`),
     ],
   });
-  const noPublish = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
-  const noSubscribe = [
-    ...REQUEST_GROUPS.map((group) => `${group}.>`),
+  const deniedPublishSubjects = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
+  const deniedSubscribeSubjects = [
+    ...REQUEST_SUBJECT_GROUPS.map((group) => `${group}.>`),
     "backup.*",
     `inbox.${inboxTokenForKey(serviceKey)}.>`,
   ];
   return formatAuthorization([
     `    { nkey: ${quoted(serviceKey)} }`,
     `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,
-    ...formatPermission("publish", denied(noPublish)),
-    ...formatPermission("subscribe", denied(noSubscribe)),
+    ...formatPermission("publish", denyPermission(deniedPublishSubjects)),
+    ...formatPermission("subscribe", denyPermission(deniedSubscribeSubjects)),
     "    } }",
   ]);
 }
 
 function formatAuthorization(users: readonly string[]): string {
-  // The default of 2 s is too short when all processes of a machine start at once.
+  // The default authorization timeout of 2 s is too short when all processes of a machine start at once.
   return ["authorization {", "  timeout: 10", "  users: [", ...users, "  ]", "}", ""].join("\n");
 }
 
@@ -169,18 +164,17 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
-  // `SUBJECT >` stands for all queue groups. In a queue group, a member would get only some of its Raft
-  // messages.
+  // Denying `SUBJECT >` forbids subscribing to the subject in any queue group. A queue subscriber would take away some of a member's Raft messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }
 
-function formatUser(comment: string, identity: readonly string[], permissions: BrokerPermissions): string[] {
+function formatUser(comment: string, credentialLines: readonly string[], permissions: BrokerPermissions): string[] {
   const { pub, sub } = permissionLists(permissions);
   return [
     `    # ${comment}`,
     "    {",
-    ...identity.map((line) => `      ${line}`),
+    ...credentialLines.map((line) => `      ${line}`),
     "      permissions {",
     ...formatPermission("publish", pub),
     ...formatPermission("subscribe", sub),
@@ -193,8 +187,8 @@ function formatPermission(operation: string, lists: Readonly<Record<string, read
   const nonEmptyLists = Object.entries(lists).filter(([, subjects]) => subjects.length > 0);
   return [
     `        ${operation} {`,
-    ...nonEmptyLists.flatMap(([verdict, subjects]) => [
-      `          ${verdict}: [`,
+    ...nonEmptyLists.flatMap(([allowOrDeny, subjects]) => [
+      `          ${allowOrDeny}: [`,
       ...subjects.map((subject) => `            ${quoted(subject)}`),
       "          ]",
     ]),

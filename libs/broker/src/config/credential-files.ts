@@ -20,8 +20,7 @@ export function writeNewCredentials(path: string): string {
 }
 
 /**
- * Returns the public key of an existing secret. If there is none, writes a new one like
- * {@link writeNewCredentials}.
+ * Returns the public key of the NKey secret in this file. If the file doesn't exist, a new secret is written, as by {@link writeNewCredentials}.
  *
  * @throws {BrokerAccessError} The existing file holds no secret of a user.
  */
@@ -29,9 +28,9 @@ export function keepOrWriteCredentials(path: string): string {
   return existsSync(path) ? readPublicKey(path) : writeNewCredentials(path);
 }
 
-/** Returns the names that the file of a user's secret may have. The first that exists counts. */
+/** Returns the possible file names of a user's secret, in the order of precedence. */
 export function secretFileNames(name: string): string[] {
-  return ["creds", "password", "nkey"].map((kind) => `${name}.${kind}`);
+  return ["creds", "password", "nkey"].map((extension) => `${name}.${extension}`);
 }
 
 /**
@@ -43,8 +42,7 @@ export function findSecretPath(directory: string, name: string): string {
 }
 
 /**
- * Stores the key prefixes whose events an application may subscribe to, in a file beside its secret. A member
- * needs them, because it writes the permissions of its own broker.
+ * Stores the key prefixes whose events an application may subscribe to, in a file beside the application's secret. Each member reads this file to generate the permissions of its own broker.
  *
  * @param prefixes `undefined` allows all events that are published.
  */

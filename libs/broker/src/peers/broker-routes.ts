@@ -5,11 +5,11 @@ import type { RoutesPlan } from "../config/broker-config";
 export interface BrokerRoutes {
   /** The settings of the routes for the broker's configuration. */
   readonly plan: Omit<RoutesPlan, "cluster">;
-  /** Call this once the broker runs. */
+  /** Must be called once the broker process has been started. */
   started(broker: RunningBroker): void;
-  /** Call this once the broker listens. */
+  /** Must be called once the broker listens on its ports. */
   listening?(): void;
-  /** Lets the running broker connect to those of these peer URLs that are new to it. */
+  /** Makes the running broker connect to each of these peer URLs that it doesn't know yet. */
   connect(peerUrls: readonly string[]): void;
   /** Makes the running broker dial these peer URLs again: see `RouteList`. */
   redial(peerUrls: readonly string[]): void;
@@ -17,9 +17,9 @@ export interface BrokerRoutes {
 }
 
 export interface RunningBroker {
-  /** Lets the broker read its certificates again. */
+  /** Makes the broker reload its certificates. */
   reload(): void;
-  /** Lets the broker connect to these brokers from now on, in place of `plan.peers`. */
+  /** Replaces the list of other brokers to which this broker connects. */
   connectTo(peers: readonly string[]): void;
 }
 
@@ -28,12 +28,12 @@ export interface RoutesOptions {
   readonly advertised: readonly string[];
   /** Peer URLs of the other members. */
   readonly others: readonly string[];
-  /** Further peer URLs, which may be passed to `connect` later. */
+  /** Peer URLs that are not connected at the start, but may be passed to `connect` later. */
   readonly laterPeerUrls?: readonly string[];
 }
 
 export interface RoutesDependencies {
   readonly logger: Logger;
-  /** Called when the certificate of a member is revoked, after its connections have ended. */
+  /** Called when another member's certificate has been revoked, after the connections with that member have been closed. */
   readonly revoked?: (() => void) | undefined;
 }

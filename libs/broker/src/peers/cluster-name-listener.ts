@@ -6,14 +6,10 @@ import { HANDSHAKE_TIMEOUT_MS, TlsTermination } from "@quorate/tls";
 import { effectiveUrlMapper, type PeerOptions } from "./peer-options";
 import { peerServerTls } from "./peer-tls";
 
-/** A broker's first line has a few hundred bytes. */
-const LINE_BYTES_MAX = 64 * 1024;
+/** The size limit for the CONNECT line of another broker. The line normally has a few hundred bytes. */
+const CONNECT_LINE_BYTES_MAX = 64 * 1024;
 
-/**
- * Learns the cluster's name from the brokers that connect to this member, by listening at its peer URLs
- * before its own broker does. The other brokers keep dialing a member that has lost its data, and their
- * CONNECT line names their cluster. They need the same certificates as for any connection between members.
- */
+/** Learns the cluster's name from the brokers that connect to this member. It listens at the member's peer URLs before the member's own broker starts. The other brokers keep dialing a member that has lost its data, and their CONNECT line names their cluster. Their certificates are checked as for any connection between members. */
 export class ClusterNameListener implements Disposable {
   /** The cluster name that the last connecting broker has sent. */
   cluster: string | undefined;
@@ -25,14 +21,14 @@ export class ClusterNameListener implements Disposable {
    * @throws {TlsFilesError}
    */
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
-    const opened = (socket: Socket): void => this.#readClusterName(socket);
+    const onConnectionOpened = (socket: Socket): void => this.#readClusterName(socket);
     for (const url of options.listenPeerUrls.map(effectiveUrlMapper(options, []))) {
       const tls = isEncryptedUrl(url) ? peerServerTls(options) : undefined;
-      const termination = tls && new TlsTermination(tls, { now: () => performance.now(), opened, logger });
+      const tlsTermination = tls && new TlsTermination(tls, { now: () => performance.now(), opened: onConnectionOpened, logger });
       const server = createServer((socket) => {
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
-        if (termination) termination.accept(socket);
-        else opened(socket);
+        if (tlsTermination) tlsTermination.accept(socket);
+        else onConnectionOpened(socket);
       });
       this.#servers.push(server);
       await listenOn(server, url);
@@ -45,13 +41,13 @@ export class ClusterNameListener implements Disposable {
   }
 
   #readClusterName(socket: Socket): void {
-    let text = "";
+    let receivedText = "";
     socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
-    socket.on("error", () => undefined); // the broker dials again
+    socket.on("error", () => undefined); // errors are ignored, because the other broker dials again
     socket.on("data", (chunk: Buffer) => {
-      text += chunk.toString("latin1");
-      if (!text.includes("\n") && text.length < LINE_BYTES_MAX) return;
-      this.cluster = /^CONNECT .*"cluster":"([^"]+)"/.exec(text)?.[1] ?? this.cluster;
+      receivedText += chunk.toString("latin1");
+      if (!receivedText.includes("\n") && receivedText.length < CONNECT_LINE_BYTES_MAX) return;
+      this.cluster = /^CONNECT .*"cluster":"([^"]+)"/.exec(receivedText)?.[1] ?? this.cluster;
       socket.destroy();
     });
   }

@@ -13,23 +13,19 @@ export interface PeerCaller {
 /**
  * Connects to another member.
  *
- * @param connected Called after the handshake. A member whose certificate is refused gets an error instead.
+ * @param onConnected Called after the handshake. If the other member's certificate is refused, the socket emits an error instead.
  */
-export function dialPeer(peerUrl: string, { tls, own }: PeerCaller, connected: () => void): Socket {
+export function dialPeer(peerUrl: string, { tls, own: ownUrls }: PeerCaller, onConnected: () => void): Socket {
   const path = socketPathOf(peerUrl);
   const address = path === undefined ? parseListenUrl(peerUrl) : { path };
-  if (!isEncryptedUrl(peerUrl)) return connect(address, connected);
+  if (!isEncryptedUrl(peerUrl)) return connect(address, onConnected);
   if (tls === undefined) throw new TypeError("an encrypted peer URL needs a dialer");
-  const localAddress = path === undefined ? chooseSourceAddress(peerUrl, own) : undefined;
-  return tls.connect({ ...address, ...(localAddress !== undefined && { localAddress }) }, connected);
+  const localAddress = path === undefined ? chooseSourceAddress(peerUrl, ownUrls) : undefined;
+  return tls.connect({ ...address, ...(localAddress !== undefined && { localAddress }) }, onConnected);
 }
 
-/**
- * Returns the address of this member's peer URL, if a connection to `peerUrl` can come from there. The other
- * member compares the source with the certificate, and on a machine with several addresses the system may
- * choose one that the certificate lacks.
- */
-function chooseSourceAddress(peerUrl: string, own: PeerCaller["own"]): string | undefined {
+/** Chooses the source IP address for a connection to `peerUrl`: the address in this member's own peer URL, if that address is usable. The other member checks the source address against this member's certificate. On a machine with several addresses, the system might choose an address that the certificate lacks. */
+function chooseSourceAddress(peerUrl: string, ownUrls: PeerCaller["own"]): string | undefined {
   const family = isIP(parseListenUrl(peerUrl).host);
   const isLocal = isLocalUrl(peerUrl);
   const isOwnAddress = (host: string): boolean =>
@@ -37,7 +33,7 @@ function chooseSourceAddress(peerUrl: string, own: PeerCaller["own"]): string | 
     Object.values(networkInterfaces()).some((addresses) =>
       addresses?.some(({ address }) => address === host),
     );
-  return (own.initialAdvertisePeerUrls ?? own.listenPeerUrls)
+  return (ownUrls.initialAdvertisePeerUrls ?? ownUrls.listenPeerUrls)
     .filter((url) => socketPathOf(url) === undefined && isLocalUrl(url) === isLocal)
     .map((url) => parseListenUrl(url).host)
     .find((host) => family !== 0 && isIP(host) === family && isOwnAddress(host));

@@ -9,10 +9,8 @@ import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-opti
 import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
 import { RouteList } from "./route-list";
 
-const CERTIFICATE_CHECK_MS = 1000;
-/**
- * The cipher suites of TLS 1.3. A broker always accepts them, but demands a list of suites that isn't empty.
- */
+const CERTIFICATE_CHECK_INTERVAL_MS = 1000;
+/** The cipher suites of TLS 1.3. nats-server always accepts these suites. They are listed because it refuses an empty list of suites. */
 const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
 /**
@@ -21,27 +19,27 @@ const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_C
  */
 export function directRoutes(
   options: PeerOptions,
-  { advertised, others }: RoutesOptions,
+  { advertised: advertisedPeerUrls, others: otherPeerUrls }: RoutesOptions,
   { logger }: RoutesDependencies,
 ): BrokerRoutes {
   const [peerUrl = ""] = options.listenPeerUrls;
   const tls = isEncryptedUrl(peerUrl) || encryptsPlainUrls(options) ? brokerTls(options) : undefined;
   let runningBroker: RunningBroker | undefined;
   const routes = new RouteList();
-  for (const url of others) routes.add(url);
-  let timer: Timer | undefined;
+  for (const url of otherPeerUrls) routes.add(url);
+  let certificateCheckTimer: Timer | undefined;
   return {
-    plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
+    plan: { peerUrl, advertisedPeerUrl: advertisedPeerUrls[0] ?? peerUrl, peers: otherPeerUrls, tls },
     started: (broker) => {
       runningBroker = broker;
       if (tls === undefined) return;
       const files = { ...tls, flags: PEER_FLAGS };
-      const watch = new TlsFileWatch(files);
-      const check = async (): Promise<void> => {
+      const tlsFileWatch = new TlsFileWatch(files);
+      const reloadIfCertificatesChanged = async (): Promise<void> => {
         try {
-          const read = await watch.readIfChanged();
-          if (read === undefined) return;
-          const reason = whyBrokerCannotRead(files, read);
+          const readChangedFile = await tlsFileWatch.readIfChanged();
+          if (readChangedFile === undefined) return;
+          const reason = whyBrokerCannotRead(files, readChangedFile);
           if (reason !== undefined) throw new TlsFilesError(reason);
           logger.info("the certificates of the peer URL were replaced, and count for new connections");
           broker.reload();
@@ -49,28 +47,28 @@ export function directRoutes(
           logger.warn("cannot use the replaced certificates of the peer URL yet", { error });
         }
       };
-      let checking: Promise<void> | undefined;
-      timer = setAlignedInterval(backgroundClock, CERTIFICATE_CHECK_MS, () => {
-        checking ??= check().finally(() => (checking = undefined));
+      let runningCheck: Promise<void> | undefined;
+      certificateCheckTimer = setAlignedInterval(backgroundClock, CERTIFICATE_CHECK_INTERVAL_MS, () => {
+        runningCheck ??= reloadIfCertificatesChanged().finally(() => (runningCheck = undefined));
       });
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
-      // A URL that needs a relay takes effect at the next start.
-      const added = peerUrls
-        .filter((url) => !peers.includes(url) && !advertised.includes(url))
+      // A peer URL that the broker can reach only through the in-process relay is skipped. It takes effect at the member's next start.
+      const newPeerUrls = peerUrls
+        .filter((url) => !peers.includes(url) && !advertisedPeerUrls.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
-      if (added.length === 0) return;
-      for (const url of added) routes.add(url);
+      if (newPeerUrls.length === 0) return;
+      for (const url of newPeerUrls) routes.add(url);
       runningBroker?.connectTo(routes.urls);
     },
     redial: (peerUrls) => routes.redial(peerUrls, runningBroker),
-    close: () => timer?.cancel(),
+    close: () => certificateCheckTimer?.cancel(),
   };
 }
 
 /**
- * Returns why the certificate files require a relay, although the options don't.
+ * Returns why the content of the certificate files requires that this process relays the peer connections, instead of nats-server handling them directly. Returns `undefined` if there is no such reason.
  *
  * @throws {TlsFilesError} A file can't be used.
  */

@@ -1,17 +1,13 @@
 import { Transform, type TransformCallback } from "node:stream";
 
 const LINE_FEED = 10;
-/** A broker sends less than this in one line. */
+/** The size limit of one protocol line. A real broker's lines are shorter. */
 const LINE_BYTES_MAX = 1024 * 1024;
-/** Matches the operations that are followed by a payload. The last argument of their line is its size. */
-const WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
-const INFO = /^INFO (\{.*\})\s*$/s;
+/** Matches the protocol lines that are followed by a payload. The last argument of such a line is the payload's size. */
+const LINE_WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
+const INFO_LINE = /^INFO (\{.*\})\s*$/s;
 
-/**
- * Forwards what another broker sends, except for its gossip about third brokers (INFO with another
- * `server_id`). After such gossip, a broker keeps dialing the third one directly. Behind a relay that can't
- * succeed, so the relay gets the address instead.
- */
+/** Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another `server_id`). After such gossip, this member's broker would keep dialing the third broker directly. That can't succeed when peer connections must go through the relay, so the address is handed to the relay instead. */
 export class GossipFilter extends Transform {
   #remoteServerId: unknown;
   /** The beginning of a line whose end hasn't arrived. */
@@ -32,7 +28,11 @@ export class GossipFilter extends Transform {
     }
   }
 
-  /** @throws {Error} The other side doesn't speak as a NATS broker. */
+  /**
+   * Forwards a chunk without its gossip lines.
+   *
+   * @throws {Error} The other side doesn't speak the NATS route protocol.
+   */
   #forward(chunk: Buffer): void {
     const bytes = this.#partialLine === undefined ? chunk : Buffer.concat([this.#partialLine, chunk]);
     this.#partialLine = undefined;
@@ -45,19 +45,19 @@ export class GossipFilter extends Transform {
         offset += skippedBytes;
         continue;
       }
-      const end = bytes.indexOf(LINE_FEED, offset) + 1;
-      if (end === 0) {
+      const lineEnd = bytes.indexOf(LINE_FEED, offset) + 1;
+      if (lineEnd === 0) {
         this.#partialLine = bytes.subarray(offset);
         break;
       }
-      const line = bytes.toString("latin1", offset, end);
-      const [, size] = WITH_PAYLOAD.exec(line) ?? [];
-      if (size !== undefined) this.#payloadBytesLeft = Number(size) + "\r\n".length;
+      const line = bytes.toString("latin1", offset, lineEnd);
+      const [, payloadSize] = LINE_WITH_PAYLOAD.exec(line) ?? [];
+      if (payloadSize !== undefined) this.#payloadBytesLeft = Number(payloadSize) + "\r\n".length;
       else if (this.#isGossip(line)) {
         if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
-        forwardFrom = end;
+        forwardFrom = lineEnd;
       }
-      offset = end;
+      offset = lineEnd;
     }
     if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
     if ((this.#partialLine?.length ?? 0) > LINE_BYTES_MAX)
@@ -65,14 +65,14 @@ export class GossipFilter extends Transform {
   }
 
   #isGossip(line: string): boolean {
-    const [, json] = INFO.exec(line) ?? [];
+    const [, json] = INFO_LINE.exec(line) ?? [];
     if (json === undefined) return false;
-    const { server_id: server, ip } = JSON.parse(json) as {
+    const { server_id: serverId, ip } = JSON.parse(json) as {
       readonly server_id?: unknown;
       readonly ip?: unknown;
     };
-    this.#remoteServerId ??= server;
-    if (server === this.#remoteServerId) return false;
+    this.#remoteServerId ??= serverId;
+    if (serverId === this.#remoteServerId) return false;
     const [, address] = /^nats-route:\/\/([^/]+)\/$/.exec(String(ip)) ?? [];
     if (address !== undefined) this.onGossip(address);
     return true;

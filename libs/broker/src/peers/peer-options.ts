@@ -7,10 +7,7 @@ export interface PeerOptions {
   readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
   readonly peerCertFile?: string | undefined;
   readonly peerKeyFile?: string | undefined;
-  /**
-   * The CAs of other members. Without it, a member requests no certificate from others, and trusts the CAs of
-   * the system.
-   */
+  /** The file with the CAs that sign the other members' certificates. Without this file, a member requests no certificate from other members, and trusts the system's CAs. */
   readonly peerTrustedCaFile?: string | undefined;
   /** The CAs of clients. */
   readonly trustedCaFile?: string | undefined;
@@ -18,81 +15,74 @@ export interface PeerOptions {
   /** The certificate that this member presents when it connects to others. Default: `peerCertFile`. */
   readonly peerClientCertFile?: string | undefined;
   readonly peerClientKeyFile?: string | undefined;
-  /** Encrypts without certificate files, and without knowing who the other side is. */
+  /** Encrypts peer connections with a generated certificate, without authenticating the other side. */
   readonly peerAutoTls?: boolean | undefined;
   readonly peerCertAllowedCn?: readonly string[] | undefined;
   readonly peerCertAllowedHostname?: readonly string[] | undefined;
   readonly peerCrlFile?: string | undefined;
-  /** Accepts a member's certificate from any address. */
+  /** Accepts another member's certificate without checking that it names the address from which the connection comes. */
   readonly peerSkipClientSanVerification?: boolean | undefined;
   readonly cipherSuites?: readonly string[] | undefined;
   readonly tlsMinVersion?: "TLS1.2" | "TLS1.3" | undefined;
   readonly tlsMaxVersion?: "TLS1.2" | "TLS1.3" | undefined;
 }
 
-/** As in etcd, given certificates win over `--peer-auto-tls`. */
+/** Whether peer TLS uses generated certificates. As in etcd, explicit certificate files take precedence over `--peer-auto-tls`. */
 export function usesGeneratedCertificates({ peerAutoTls, peerCertFile }: PeerOptions): boolean {
   return peerAutoTls === true && peerCertFile === undefined;
 }
 
 /**
- * Returns whether http:// peer URLs are encrypted despite their scheme. Members of 0.4.0 encrypt them if they
- * have a certificate, a key and a CA, so the others must too. If any URL has another scheme, http:// means no
- * encryption.
+ * Returns whether http:// peer URLs are encrypted despite their scheme. Members of version 0.4.0 encrypt such URLs if they have a certificate, a key and a CA, so newer members must do the same to stay compatible. If any URL has another scheme, http:// means no encryption.
  *
- * @param others Peer URLs of the other members.
+ * @param otherPeerUrls The peer URLs of the other members.
  */
-export function encryptsPlainUrls(options: PeerOptions, others: readonly string[] = []): boolean {
+export function encryptsPlainUrls(options: PeerOptions, otherPeerUrls: readonly string[] = []): boolean {
   return (
     [options.peerCertFile, options.peerKeyFile, options.peerTrustedCaFile].every(Boolean) &&
     options.listenPeerUrls.length === 1 &&
-    allUrls(options, others).every((url) => url.startsWith("http:"))
+    allUrls(options, otherPeerUrls).every((url) => url.startsWith("http:"))
   );
 }
 
-/**
- * Returns a function that gives a peer URL the scheme that is really used there: see
- * {@link encryptsPlainUrls}.
- */
-export function effectiveUrlMapper(options: PeerOptions, others: readonly string[]): (url: string) => string {
-  return encryptsPlainUrls(options, others) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
+/** Returns a function that changes a peer URL's scheme from http to https if the connection is in fact encrypted: see {@link encryptsPlainUrls}. */
+export function effectiveUrlMapper(options: PeerOptions, otherPeerUrls: readonly string[]): (url: string) => string {
+  return encryptsPlainUrls(options, otherPeerUrls) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
 }
 
-function allUrls(options: PeerOptions, others: readonly string[]): string[] {
-  return [...options.listenPeerUrls, ...(options.initialAdvertisePeerUrls ?? []), ...others];
+function allUrls(options: PeerOptions, otherPeerUrls: readonly string[]): string[] {
+  return [...options.listenPeerUrls, ...(options.initialAdvertisePeerUrls ?? []), ...otherPeerUrls];
 }
 
-/** Returns the addresses that other machines can reach, and where members need no certificate. */
-export function openPeerUrls(options: PeerOptions, others: readonly string[] = []): readonly string[] {
-  return peerUrlsWithoutCertificates(options, others).filter((url) => !isLocalUrl(url));
+/** Returns the unprotected peer listen URLs: other machines can reach them, and no certificate is required to connect. */
+export function openPeerUrls(options: PeerOptions, otherPeerUrls: readonly string[] = []): readonly string[] {
+  return peerUrlsWithoutCertificates(options, otherPeerUrls).filter((url) => !isLocalUrl(url));
 }
 
-/** Returns the addresses where members need no certificate, local ones too. */
+/** Returns the peer listen URLs at which no certificate is required to connect, including loopback URLs. */
 export function peerUrlsWithoutCertificates(
   options: PeerOptions,
-  others: readonly string[] = [],
+  otherPeerUrls: readonly string[] = [],
 ): readonly string[] {
   const needsCertificates =
     !usesGeneratedCertificates(options) &&
     (options.peerTrustedCaFile !== undefined || options.peerClientCertAuth === true);
   return options.listenPeerUrls.filter(
-    (url) => !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options, others))),
+    (url) => !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options, otherPeerUrls))),
   );
 }
 
 /**
- * Returns why a member accepts and opens the connections between members itself, or `undefined` if its broker
- * does. A broker is faster, but nats-server knows only one listen address and one certificate, and accepts
- * every certificate of one CA from any address.
+ * Returns why the member process must relay the connections between brokers, or `undefined` if nats-server can handle them directly. Direct routes are faster. But nats-server supports only one listen address and one certificate, and accepts every certificate of its CA from any address.
  *
- * @param others Peer URLs of the other members.
+ * @param otherPeerUrls The peer URLs of the other members.
  */
-export function reasonForRelay(options: PeerOptions, others: readonly string[]): string | undefined {
-  const all = allUrls(options, others).map(effectiveUrlMapper(options, others));
+export function reasonForRelay(options: PeerOptions, otherPeerUrls: readonly string[]): string | undefined {
+  const effectiveUrls = allUrls(options, otherPeerUrls).map(effectiveUrlMapper(options, otherPeerUrls));
   if (options.listenPeerUrls.length > 1) return "--listen-peer-urls has several addresses";
-  if (all.some((url) => socketPathOf(url) !== undefined)) return "a peer URL is a unix socket";
-  if (!all.some(isEncryptedUrl)) return undefined;
-  if (!all.every(isEncryptedUrl)) return "some peer URLs are http and some https";
+  if (effectiveUrls.some((url) => socketPathOf(url) !== undefined)) return "a peer URL is a unix socket";
+  if (!effectiveUrls.some(isEncryptedUrl)) return undefined;
+  if (!effectiveUrls.every(isEncryptedUrl)) return "some peer URLs are http and some https";
   if (usesGeneratedCertificates(options)) return "--peer-auto-tls";
   if (options.peerTrustedCaFile === undefined) return "there is no --peer-trusted-ca-file";
   if (options.peerClientCertFile !== undefined) return "--peer-client-cert-file";
@@ -100,10 +90,9 @@ export function reasonForRelay(options: PeerOptions, others: readonly string[]):
   if (options.peerCertAllowedHostname !== undefined) return "--peer-cert-allowed-hostname";
   if (options.peerCrlFile !== undefined) return "--peer-crl-file";
   if (options.tlsMaxVersion === "TLS1.2") return "--tls-max-version";
-  // The broker would look for one of the names in the certificates of all members that it knows by their IP
-  // address.
-  const isIpAddress = others.map((url) => isIP(parseListenUrl(url).host) > 0);
-  if (new Set(isIpAddress).size > 1) return "some peer URLs have a host name and some an IP address";
+  // With a mix of host names and IP addresses, nats-server would expect one of the host names in the certificates of the members that it dials by IP address.
+  const isIpAddressPerPeer = otherPeerUrls.map((url) => isIP(parseListenUrl(url).host) > 0);
+  if (new Set(isIpAddressPerPeer).size > 1) return "some peer URLs have a host name and some an IP address";
   if (options.peerSkipClientSanVerification !== true)
     return "addresses are compared with certificates, since there is no --peer-skip-client-san-verification";
   return undefined;

@@ -15,12 +15,10 @@ export interface PeerRelayDependencies extends RoutesDependencies {
   readonly onGossip: (address: string) => void;
 }
 
-/** The timeout for connecting to another member. A broker gives up sooner, and tries again. */
-const CONNECT_MS = 5000;
+/** The timeout for connecting to another member. The local broker has a shorter timeout, after which it dials again. */
+const CONNECT_TIMEOUT_MS = 5000;
 
-/**
- * Carries the connections between this member's broker and those of the other members, whoever opens them.
- */
+/** Relays the route connections between this member's broker and the other members' brokers, both incoming and outgoing. */
 export class PeerRelay {
   readonly #servers: Server[] = [];
 
@@ -35,27 +33,25 @@ export class PeerRelay {
    */
   async accept(peerUrl: string, brokerPort: number, tls: TlsOptions | undefined): Promise<void> {
     const { loopback, logger, revoked } = this.dependencies;
-    const opened = (socket: Socket): void => {
-      const broker = loopback.connect(brokerPort);
-      // A dialing member takes a connection that closes without a byte for a refusal of its certificate. So
-      // send some bytes if the broker doesn't listen yet. A member that exits can't do that, so the dialing
-      // member tries twice before it believes in a refusal.
-      broker.once("error", () => broker.bytesRead === 0 && socket.write("INFO "));
-      this.#pipeBothWays(broker, socket.setNoDelay());
+    const onConnectionOpened = (socket: Socket): void => {
+      const brokerSocket = loopback.connect(brokerPort);
+      // The dialing member interprets a connection that closes without any data as a refusal of its certificate. So send a few bytes if the local broker doesn't listen yet. A member that is exiting can't send them, so the dialing member tries twice before it concludes that it was refused.
+      brokerSocket.once("error", () => brokerSocket.bytesRead === 0 && socket.write("INFO "));
+      this.#pipeBothWays(brokerSocket, socket.setNoDelay());
     };
-    const termination =
+    const tlsTermination =
       tls !== undefined && isEncryptedUrl(peerUrl)
         ? new TlsTermination(tls, {
             now: () => performance.now(),
-            opened,
+            opened: onConnectionOpened,
             logger: logger.child({ peerUrl }),
             revoked,
           })
         : undefined;
     const server = createServer((socket) => {
       if (!FILE_DESCRIPTORS.admit(socket, "member", 2)) socket.destroy();
-      else if (termination) termination.accept(socket);
-      else opened(socket);
+      else if (tlsTermination) tlsTermination.accept(socket);
+      else onConnectionOpened(socket);
     });
     this.#servers.push(server);
     await listenOn(server, peerUrl);
@@ -66,24 +62,24 @@ export class PeerRelay {
    * to dial.
    */
   async openTunnel(peerUrl: string, caller: PeerCaller): Promise<string> {
-    // The broker tries every second, so a problem is logged only when it changes.
-    let problem: string | undefined;
-    const { server, port } = await this.dependencies.loopback.listen((broker) => {
+    // The broker redials every second, so a connection error is logged only if it differs from the last error.
+    let lastLoggedError: string | undefined;
+    const { server, port } = await this.dependencies.loopback.listen((brokerSocket) => {
       const socket = dialPeer(peerUrl, caller, () => {
-        this.#pipeBothWays(broker, socket.setTimeout(0));
-        // A member that refuses this one's certificate closes the connection after the handshake.
-        socket.once("data", () => (problem = undefined));
+        this.#pipeBothWays(brokerSocket, socket.setTimeout(0));
+        // Only received data proves that the connection works. A member that refuses this member's certificate closes the connection after the handshake.
+        socket.once("data", () => (lastLoggedError = undefined));
       });
-      socket.setNoDelay().setTimeout(CONNECT_MS, () => socket.destroy(new Error("no answer in time")));
+      socket.setNoDelay().setTimeout(CONNECT_TIMEOUT_MS, () => socket.destroy(new Error("no answer in time")));
       socket.on("error", (error) => {
         const reason = messageOf(error);
-        if (reason !== problem)
+        if (reason !== lastLoggedError)
           this.dependencies.logger.warn("cannot connect to a member", { subject: peerUrl, reason });
-        problem = reason;
+        lastLoggedError = reason;
       });
-      socket.once("close", () => broker.destroy());
-      broker.once("close", () => socket.destroy());
-      broker.on("error", () => undefined); // "close" follows
+      socket.once("close", () => brokerSocket.destroy());
+      brokerSocket.once("close", () => socket.destroy());
+      brokerSocket.on("error", () => undefined); // "close" follows
     });
     this.#servers.push(server);
     return `http://127.0.0.1:${port}`;
@@ -93,17 +89,14 @@ export class PeerRelay {
     for (const server of this.#servers) server.close();
   }
 
-  /**
-   * Passes on everything between this member's broker and another one. When one connection ends, so does the
-   * other.
-   */
+  /** Pipes data in both directions between this member's broker and a remote broker. When one connection ends, the other is closed too. */
   #pipeBothWays(localBroker: Socket, remoteBroker: Socket): void {
     const filter = new GossipFilter(this.dependencies.onGossip);
     localBroker.pipe(remoteBroker).pipe(filter).pipe(localBroker);
-    const end = (): void => {
+    const closeBoth = (): void => {
       localBroker.destroy();
       remoteBroker.destroy();
     };
-    for (const stream of [localBroker, remoteBroker, filter]) stream.on("error", end).once("close", end);
+    for (const stream of [localBroker, remoteBroker, filter]) stream.on("error", closeBoth).once("close", closeBoth);
   }
 }

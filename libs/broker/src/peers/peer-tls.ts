@@ -23,17 +23,15 @@ export const PEER_CLIENT_FLAGS: TlsFlags = {
   key: "--peer-client-key-file",
 };
 
-/**
- * Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate.
- */
+/** Returns the TLS options for accepting connections from other members, or `undefined` if this member has no certificate. */
 export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   const { tlsMinVersion = "TLS1.2", tlsMaxVersion = "TLS1.3", cipherSuites } = options;
-  const shared = { tlsMinVersion, tlsMaxVersion, cipherSuites };
-  // Nobody checks a generated certificate. So it is never written to a file, and needs no names.
+  const protocolOptions = { tlsMinVersion, tlsMaxVersion, cipherSuites };
+  // Nobody verifies a generated certificate. So the certificate is never written to a file, and needs no host names.
   if (usesGeneratedCertificates(options))
-    return toTlsOptions({ ...shared, autoTls: true, clientCertAuth: false });
+    return toTlsOptions({ ...protocolOptions, autoTls: true, clientCertAuth: false });
   const serverTls = toTlsOptions({
-    ...shared,
+    ...protocolOptions,
     certFile: options.peerCertFile,
     keyFile: options.peerKeyFile,
     trustedCaFile: options.peerTrustedCaFile,
@@ -52,23 +50,20 @@ export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   );
 }
 
-/**
- * Returns whether members are distinguished from clients by the key usage of their certificates. nats-server
- * can't do that, so it needs a relay.
- */
+/** Returns whether the peer port must refuse certificates whose key usage marks them as client-only. That is needed if members and clients share a CA. nats-server can't make this check, so the connections must then be relayed. */
 export function refusesClientCertificates(options: PeerOptions): boolean {
-  // With a certificate of its own for dialing, a member looks like a client.
-  return options.peerClientCertFile === undefined && trustsClients(options);
+  // The check is impossible with --peer-client-cert-file, because a member then dials with a certificate that looks like a client's.
+  return options.peerClientCertFile === undefined && peerCasTrustClients(options);
 }
 
-/** Returns the peer URL at which clients can become members, for the log and `quorate doctor`. */
+/** Returns a security warning if a client's certificate would be accepted at a peer URL, so that the client could act as a member. The log and `quorate doctor` show the warning. */
 export function peerWeaknesses(
   options: PeerOptions,
 ): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
   const url = options.listenPeerUrls.find(
     (candidate) => !peerUrlsWithoutCertificates(options).includes(candidate),
   );
-  if (url === undefined || !trustsClients(options) || refusesClientCertificates(options)) return [];
+  if (url === undefined || !peerCasTrustClients(options) || refusesClientCertificates(options)) return [];
   return [
     {
       flag: "--peer-trusted-ca-file",
@@ -79,8 +74,8 @@ export function peerWeaknesses(
   ];
 }
 
-/** Returns whether the peers' CAs also vouch for clients, and no list of names keeps those out. */
-function trustsClients(options: PeerOptions): boolean {
+/** Returns whether the peer port trusts client certificates: the peer CAs also sign them, and no list of allowed names excludes them. */
+function peerCasTrustClients(options: PeerOptions): boolean {
   if ((options.peerCertAllowedCn ?? options.peerCertAllowedHostname) !== undefined) return false;
   const peerCas = readCaCertificates(options.peerTrustedCaFile);
   return readCaCertificates(options.trustedCaFile).some((clientCa) =>
@@ -88,10 +83,7 @@ function trustsClients(options: PeerOptions): boolean {
   );
 }
 
-/**
- * Returns the CA certificates in a file, or none if it is unusable. The code that needs the file reports what
- * is wrong with it.
- */
+/** Returns the CA certificates in a file, or an empty list if the file is unusable. The error is reported elsewhere, by the code that needs the file. */
 function readCaCertificates(trustedCa: string | undefined): readonly X509Certificate[] {
   try {
     return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => parseCertificates(Buffer.from(pem)));
@@ -102,9 +94,7 @@ function readCaCertificates(trustedCa: string | undefined): readonly X509Certifi
 }
 
 /**
- * Creates the dialer with which a member connects to the others. etcd checks allowed names and revocations
- * only for the side that connects. Here they apply to both sides, because brokers trust each other no matter
- * which one has connected.
+ * Creates the TLS dialer with which a member connects to other members. etcd checks allowed names and revocations only for the certificate of the side that dials. Here both sides' certificates are checked, because a route gives full access in both directions.
  *
  * @throws {TlsFilesError}
  */

@@ -9,30 +9,28 @@ import { PeerRelay } from "./peer-relay";
 import { createPeerDialer, peerServerTls } from "./peer-tls";
 import { RouteList } from "./route-list";
 
-/** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
+/** The peer URL that a member advertises if it has only unix sockets. The domain `.invalid` never resolves (RFC 2606). */
 const UNREACHABLE_URL = "http://unix.invalid:1";
-/** The most peer addresses that are remembered. No cluster has that many members, even over the years. */
+/** The maximum number of peer addresses that are remembered. No cluster has that many members, even over the years. */
 const PEERS_MAX = 100;
 
 /**
- * Creates routes through a relay in this process, for options that nats-server doesn't support. The relay
- * listens at the peer URLs and connects to the other members. The broker speaks only with the relay, over the
- * loopback address in both directions.
+ * Creates broker routes that go through a relay in this process, for peer options that nats-server doesn't support. The relay listens at the peer URLs and connects to the other members. The broker talks only to the relay, over loopback connections.
  *
  * @param directory Directory for the broker's files.
  * @throws {Error} An address is taken, or a certificate can't be used.
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised, others, laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
+  { advertised: advertisedPeerUrls, others: otherPeerUrls, laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
-  const loopback = new LoopbackTls();
-  const ports = new PortReservations();
-  const brokerPort = await ports.choose("127.0.0.1", []);
-  const knownAddresses = new Set([...advertised, ...others, UNREACHABLE_URL].map(withoutScheme));
+  const loopbackTls = new LoopbackTls();
+  const portReservations = new PortReservations();
+  const brokerPort = await portReservations.choose("127.0.0.1", []);
+  const knownAddresses = new Set([...advertisedPeerUrls, ...otherPeerUrls, UNREACHABLE_URL].map(withoutScheme));
   const routes = new RouteList();
-  const toEffectiveUrl = effectiveUrlMapper(options, [...others, ...laterPeerUrls]);
+  const toEffectiveUrl = effectiveUrlMapper(options, [...otherPeerUrls, ...laterPeerUrls]);
   const openTunnel = (url: string): Promise<string> =>
     relay.openTunnel(toEffectiveUrl(url), { tls: dialer, own: options });
   let broker: RunningBroker | undefined;
@@ -47,35 +45,35 @@ export async function relayedRoutes(
   };
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
   const onGossip = (address: string): void => connect(`${scheme}://${address}`);
-  const relay = new PeerRelay({ loopback, logger, onGossip, revoked });
+  const relay = new PeerRelay({ loopback: loopbackTls, logger, onGossip, revoked });
   const tls = peerServerTls(options);
   // As in etcd, the files don't matter if no URL is encrypted.
-  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...laterPeerUrls]
+  const isEncrypted = [...options.listenPeerUrls, ...advertisedPeerUrls, ...otherPeerUrls, ...laterPeerUrls]
     .map(toEffectiveUrl)
     .some(isEncryptedUrl);
   const dialer = isEncrypted ? createPeerDialer(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(toEffectiveUrl(url), brokerPort, tls);
-  for (const url of others) routes.add(url, await openTunnel(url));
+  for (const url of otherPeerUrls) routes.add(url, await openTunnel(url));
   const cert = join(directory, "loopback.pem");
   const key = join(directory, "loopback.key");
-  await writeFile(cert, loopback.cert, { mode: 0o600 });
-  await writeFile(key, loopback.key, { mode: 0o600 });
+  await writeFile(cert, loopbackTls.cert, { mode: 0o600 });
+  await writeFile(key, loopbackTls.key, { mode: 0o600 });
   return {
     plan: {
       peerUrl: `https://127.0.0.1:${brokerPort}`,
       // Brokers of members without a relay connect to this URL when they learn of this broker.
-      advertisedPeerUrl: advertised.find((url) => socketPathOf(url) === undefined) ?? UNREACHABLE_URL,
+      advertisedPeerUrl: advertisedPeerUrls.find((url) => socketPathOf(url) === undefined) ?? UNREACHABLE_URL,
       peers: routes.urls,
       tls: { cert, key, trustedCa: cert },
     },
-    started: (running) => {
-      broker = running;
+    started: (runningBroker) => {
+      broker = runningBroker;
     },
-    listening: () => ports[Symbol.dispose](),
+    listening: () => portReservations[Symbol.dispose](),
     connect: (peerUrls) => peerUrls.forEach(connect),
     redial: (peerUrls) => routes.redial(peerUrls, broker),
     close: () => {
-      ports[Symbol.dispose]();
+      portReservations[Symbol.dispose]();
       relay.close();
     },
   };

@@ -1,19 +1,16 @@
 import type { RunningBroker } from "./broker-routes";
 
 /**
- * The addresses that a broker dials, by the peer URLs that they stand for.
+ * The route addresses that a broker dials, keyed by the peer URL that each address leads to.
  *
- * A broker that finds itself behind an address never dials that address again. That happens if two members
- * have swapped their IP addresses, and their names are stale for a moment. A reload doesn't help, because the
- * broker dials only what is new in its list. So a route that must be dialled again gets a path, which makes
- * it new and means nothing else.
+ * If a broker dials an address and reaches itself, it never dials that address again. That happens if two members have swapped their IP addresses, and their DNS names are stale for a moment. A reload doesn't help, because the broker dials only the URLs that are new in its list. So a counter is appended as a URL path to a route that must be dialed again. The path only makes the URL look new.
  */
 export class RouteList {
   readonly #routes = new Map<string, { readonly url: string; redials: number }>();
 
   get urls(): string[] {
-    return [...this.#routes.values()].map(({ url, redials: renewals }) =>
-      renewals === 0 ? url : `${url.replace(/\/$/, "")}/${renewals}`,
+    return [...this.#routes.values()].map(({ url, redials }) =>
+      redials === 0 ? url : `${url.replace(/\/$/, "")}/${redials}`,
     );
   }
 
@@ -21,7 +18,7 @@ export class RouteList {
     return [...this.#routes.keys()];
   }
 
-  /** @param url What the broker dials for this peer. */
+  /** Adds a route. `url` is the address that the broker dials for this peer, which may be a local tunnel. */
   add(peerUrl: string, url = peerUrl): void {
     this.#routes.set(peerUrl, { url, redials: 0 });
   }

@@ -14,7 +14,7 @@ export interface NatsServerInfo {
   readonly server: string;
   /** A random id that the broker generates at its start. */
   readonly id: string;
-  /** Set if the address is the broker's port for applications, and not a peer URL. */
+  /** Set if the address is the broker's client port instead of a peer URL. */
   readonly isForClients?: true;
 }
 
@@ -44,59 +44,52 @@ export class ServerInfoReader {
   }
 
   /**
-   * Reads the INFO of the broker at `peerUrl`. Resolves with an error if none arrives. etcd sends nothing, so
-   * that takes `withinMs`.
+   * Reads the INFO line of the broker at `peerUrl`. Resolves with an error if no INFO arrives. An etcd member sends nothing, so that case takes the whole timeout.
    *
-   * @param graceMs The extra time for a process that has accepted the connection.
+   * @param graceMs The extra time to wait if the other side has accepted the connection.
    */
-  read(peerUrl: string, withinMs: number, graceMs = 0): Promise<NatsServerInfo | Error> {
+  read(peerUrl: string, timeoutMs: number, graceMs = 0): Promise<NatsServerInfo | Error> {
     return new Promise((resolve) => {
-      let isSecured = false;
-      const socket = this.#dial(peerUrl, () => (isSecured = socket instanceof TLSSocket));
+      let hasCompletedTlsHandshake = false;
+      const socket = this.#dial(peerUrl, () => (hasCompletedTlsHandshake = socket instanceof TLSSocket));
       let timer: Timer;
-      const end = (result: NatsServerInfo | Error): void => {
+      const finish = (result: NatsServerInfo | Error): void => {
         timer.cancel();
         socket.destroy();
         resolve(result);
       };
-      const wait = (ms: number, next: () => void): void => {
-        // If this process was paused, its timers run before it reads what has arrived meanwhile.
-        timer = startTimer(ms, () => setImmediate(() => socket.destroyed || next()));
+      const startTimeout = (ms: number, onTimeout: () => void): void => {
+        // After this process was paused, timers fire before the data that arrived meanwhile is read. `setImmediate` lets that data be read first.
+        timer = startTimer(ms, () => setImmediate(() => socket.destroyed || onTimeout()));
       };
-      wait(withinMs, () =>
-        socket.connecting ? end(timeoutError()) : wait(graceMs, () => end(noInfoError())),
+      startTimeout(timeoutMs, () =>
+        socket.connecting ? finish(timeoutError()) : startTimeout(graceMs, () => finish(noInfoError())),
       );
-      let text = "";
-      socket.on("error", end).once("close", () => end(closedError(isSecured && text === "")));
+      let receivedText = "";
+      socket.on("error", finish).once("close", () => finish(closedError(hasCompletedTlsHandshake && receivedText === "")));
       socket.on("data", (chunk: Buffer) => {
-        text += chunk.toString("latin1");
-        const isOtherProtocol = !text.startsWith("INFO ".slice(0, text.length));
-        if (isOtherProtocol || text.includes("\n") || text.length > INFO_BYTES_MAX)
-          end(parseServerInfo(text));
+        receivedText += chunk.toString("latin1");
+        const isOtherProtocol = !receivedText.startsWith("INFO ".slice(0, receivedText.length));
+        if (isOtherProtocol || receivedText.includes("\n") || receivedText.length > INFO_BYTES_MAX)
+          finish(parseServerInfo(receivedText));
       });
     });
   }
 
-  /**
-   * Sends a CONNECT as a broker of `cluster`. The broker at `peerUrl` refuses any other cluster than its own,
-   * and records the name that it has refused.
-   */
-  announceCluster(peerUrl: string, cluster: string, withinMs: number): void {
+  /** Tells the broker at `peerUrl` a cluster name, by sending a route CONNECT with that name. The broker refuses any cluster name other than its own, and records the name that it has refused. */
+  announceCluster(peerUrl: string, cluster: string, timeoutMs: number): void {
     const socket = this.#dial(peerUrl, () => undefined);
-    const timer = startTimer(withinMs, () => socket.destroy());
+    const timer = startTimer(timeoutMs, () => socket.destroy());
     socket.on("error", () => undefined).once("close", () => timer.cancel());
     socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
   }
 
-  /**
-   * True if `url` responds to HTTP. This distinguishes a client URL from a broker that hangs, because neither
-   * sends an INFO.
-   */
-  speaksHttp(url: string, withinMs: number): Promise<boolean> {
+  /** True if `url` responds to HTTP. This tells an HTTP client URL apart from a hung broker, neither of which sends an INFO line. */
+  speaksHttp(url: string, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
       const socket = this.#dial(url, () => socket.write(request));
-      socket.setTimeout(withinMs, () => socket.destroy());
+      socket.setTimeout(timeoutMs, () => socket.destroy());
       socket.on("error", () => undefined).once("close", () => resolve(false));
       socket.once("data", (chunk: Buffer) => {
         resolve(chunk.toString("latin1").startsWith("HTTP/"));
@@ -105,15 +98,12 @@ export class ServerInfoReader {
     });
   }
 
-  #dial(peerUrl: string, connected: () => void): Socket {
-    return dialPeer(this.#toEffectiveUrl(peerUrl), { tls: this.#tls, own: this.options }, connected);
+  #dial(peerUrl: string, onConnected: () => void): Socket {
+    return dialPeer(this.#toEffectiveUrl(peerUrl), { tls: this.#tls, own: this.options }, onConnected);
   }
 }
 
-/**
- * Returns the error for a closed connection. A relay refuses a certificate by closing, because Node can't
- * send an alert after the handshake.
- */
+/** Returns the error for a connection that the other side closed. A close right after the TLS handshake may mean a refused certificate: another member's relay can only close the connection, because Node can't send a TLS alert at that point. */
 function closedError(isAfterHandshake: boolean): Error {
   return isAfterHandshake
     ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })

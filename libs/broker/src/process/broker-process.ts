@@ -24,34 +24,30 @@ class BrokerStartError extends Error {
   readonly code = "broker-start";
 }
 
-const LOG_LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
-const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
+const LOG_LINE_PATTERN = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
+const CLIENT_LOG_PATTERN = /^\S+ - cid:\d+ - /;
 /** The broker logs this once for its client port, and once for its route port. */
-const LISTENING = /^Listening for (client|route) connections on /;
-const OWN_ID = /^\s*ID:\s+(\S+)$/;
-const RELOAD_ENDED = /^(?:Reloaded|Failed to reload) server configuration/;
-/**
- * A warning about the password of anonymous users. It is needless, because that password protects nothing.
- */
-const NEEDLESS_WARNING = /^Plaintext passwords detected/;
+const LISTENING_LOG_PATTERN = /^Listening for (client|route) connections on /;
+const SERVER_ID_LOG_PATTERN = /^\s*ID:\s+(\S+)$/;
+const RELOAD_ENDED_LOG_PATTERN = /^(?:Reloaded|Failed to reload) server configuration/;
+/** Matches the broker's warning about the plaintext password of the anonymous user. The warning is only logged at debug level, because that password protects nothing. */
+const PLAINTEXT_PASSWORD_WARNING = /^Plaintext passwords detected/;
 /** How long the broker may take to listen. It usually needs a few milliseconds. */
 const LISTEN_TIMEOUT_MS = 30_000;
 /** How long the broker may take to reload. It usually needs a few milliseconds. */
 const RELOAD_TIMEOUT_MS = 5000;
-/** Time for applications to connect to another broker, in milliseconds. */
+/** How long a stopping broker stays in lame duck mode, so that applications can connect to another broker. */
 const LAME_DUCK_MS = 500;
-/** Time for the broker to stop after that, in milliseconds. */
-const STOP_MS = 3000;
+/** How long the broker may take to exit after its lame duck period, in milliseconds. */
+const STOP_TIMEOUT_MS = 3000;
 
 /**
- * Returns the environment for nats-server. Its heap is small and each large message becomes garbage, so it
- * collects garbage very often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of
- * 1,000 keys. A GOGC of the user's environment wins.
+ * Returns the environment variables for nats-server. The broker's heap is small and each large message becomes garbage, so by default Go collects garbage very often. With GOGC=400 it collects a fifth as often, and the throughput of 1,000-key range reads rises by a fifth. A GOGC in the user's environment takes precedence.
  *
  * @param budget Default: the broker has no memory limit.
  */
 export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
-  // A GOMEMLIMIT that was meant for etcd doesn't fit the broker.
+  // An inherited GOMEMLIMIT is overridden, because it may have been meant for etcd, and wouldn't fit the broker.
   return {
     GOGC: String(budget?.brokerGrowthPercent ?? 400),
     ...process.env,
@@ -63,29 +59,26 @@ export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
 export function parseBrokerLogLine(
   line: string,
 ): { readonly time: number; readonly level: string; readonly message: string } | undefined {
-  const [, time, level = "", message = ""] = LOG_LINE.exec(line) ?? [];
+  const [, time, level = "", message = ""] = LOG_LINE_PATTERN.exec(line) ?? [];
   return time === undefined
     ? undefined
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
 }
 
-/**
- * Runs nats-server for a member, and restarts it if it exits or hangs. It exits with the member, or it would
- * block the ports.
- */
+/** Runs nats-server for a member, and restarts it if it exits or hangs. The broker always exits together with the member, because an orphaned broker would block the ports. */
 export class BrokerProcess {
   /** The `server_id` that the running broker sends in its INFO. */
   id: string | undefined;
-  readonly #restarts = new RestartPolicy();
+  readonly #restartPolicy = new RestartPolicy();
   readonly #listening = Promise.withResolvers<void>();
   /** The kinds of connections for which the broker listens already: "client" and "route". */
-  readonly #listeners = new Set<string>();
+  readonly #listeningPortKinds = new Set<string>();
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
   #lastError = "";
-  #reloadEnded: (() => void) | undefined;
+  #onReloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
-  /** The pid of nats-server itself. The direct child of this process is only the guard that runs it. */
+  /** The pid of nats-server itself. This process's direct child is only a wrapper (the guard) that runs nats-server. */
   #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
@@ -93,21 +86,21 @@ export class BrokerProcess {
     command: readonly string[],
     private readonly dependencies: BrokerProcessDependencies,
   ) {
-    this.#listening.promise.catch(() => undefined); // for a caller that doesn't wait
-    const output = (line: string): void => this.#log(line);
+    this.#listening.promise.catch(() => undefined); // avoids an unhandled rejection if nobody awaits `listening()`
+    const onOutputLine = (line: string): void => this.#handleLogLine(line);
     this.#process = new SupervisedProcess({
       launch: () => ({
         command,
         env: brokerEnvironment(dependencies.memory?.budget),
-        output,
+        output: onOutputLine,
         guard: { signal: "INT" },
       }),
-      exited: ({ reason: how }) => this.#handleExit(how),
-      changed: () => this.#reloadEnded?.(),
+      exited: ({ reason: exitReason }) => this.#handleExit(exitReason),
+      changed: () => this.#onReloadEnded?.(),
     });
   }
 
-  /** Why only a restart of this process can bring the broker back, if that is so. */
+  /** Describes a broker failure that only a restart of this whole process can fix. `undefined` if there is no such failure. */
   get fault(): string | undefined {
     return this.#watchdog?.fault;
   }
@@ -117,7 +110,7 @@ export class BrokerProcess {
     return this.#routeProblems.refusedClusters(performance.now());
   }
 
-  /** Records whether the configuration locks the routes, so that the log can say why a peer is refused. */
+  /** Records whether the broker is configured to refuse all routes, so that the log can explain why a peer is refused. */
   setRoutesLocked(isLocked: boolean): void {
     this.#routeProblems.isLocked = isLocked;
   }
@@ -127,9 +120,9 @@ export class BrokerProcess {
   }
 
   /**
-   * Resolves once the broker listens at its addresses. Before, another broker may answer there.
+   * Resolves once the broker listens at its addresses. Until then, another broker may answer at these addresses.
    *
-   * @throws {BrokerStartError} It ended before, and is not started again.
+   * @throws {BrokerStartError} The broker exited before it listened. It is not restarted.
    */
   async listening(): Promise<void> {
     const timer = startTimer(LISTEN_TIMEOUT_MS, () => {
@@ -148,40 +141,33 @@ export class BrokerProcess {
     });
   }
 
-  /**
-   * Lets the broker read its configuration and certificates again. Connections stay, but logins that are
-   * under way are refused: see `LoginGate`. Resolves when the broker has reloaded, has failed to, has ended,
-   * or hangs.
-   */
+  /** Makes the broker reload its configuration and certificates. Existing connections stay, but logins that are in progress are refused: see `LoginGate`. Resolves when the reload has succeeded or failed, when the broker has exited, or after a timeout. */
   async reload(): Promise<void> {
     if (this.#process.status !== "running") return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = startTimer(RELOAD_TIMEOUT_MS, resolve);
-    this.#reloadEnded = resolve;
+    this.#onReloadEnded = resolve;
     this.#process.signal("SIGHUP");
     await promise;
     timer.cancel();
   }
 
-  /**
-   * Stops the broker. SIGUSR2 starts its lame duck mode, and it exits once no client is connected. It ignores
-   * SIGTERM in that mode, but not SIGINT.
-   */
+  /** Stops the broker. SIGUSR2 starts lame duck mode, in which the broker exits once no client is connected. SIGINT follows shortly after, because the broker ignores SIGTERM in that mode. */
   async stop(): Promise<void> {
     this.#watchdog?.[Symbol.dispose]();
-    const interrupt = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
-    await this.#process.stop({ signal: "SIGUSR2", graceMs: LAME_DUCK_MS + STOP_MS });
-    interrupt.cancel();
+    const sigintTimer = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
+    await this.#process.stop({ signal: "SIGUSR2", graceMs: LAME_DUCK_MS + STOP_TIMEOUT_MS });
+    sigintTimer.cancel();
   }
 
-  /** @returns The milliseconds until the next start, if there is one. */
-  #handleExit(how: string): number | undefined {
-    if (this.#listeners.size < 2) return void this.#failStart(this.#lastError || how);
+  /** Handles an exit of the broker. Returns the delay in milliseconds until its restart, or `undefined` if it is not restarted. */
+  #handleExit(exitReason: string): number | undefined {
+    if (this.#listeningPortKinds.size < 2) return void this.#failStart(this.#lastError || exitReason);
     const { logger, failed } = this.dependencies;
-    const decision = this.#restarts.exited(performance.now());
+    const decision = this.#restartPolicy.exited(performance.now());
     if (decision.kind === "give-up")
-      return void failed(new Error(`the broker ends again and again (${how})`));
-    logger.error("the broker ended: starting it again", { how, inMs: decision.delayMs });
+      return void failed(new Error(`the broker ends again and again (${exitReason})`));
+    logger.error("the broker ended: starting it again", { how: exitReason, inMs: decision.delayMs });
     return decision.delayMs;
   }
 
@@ -189,20 +175,20 @@ export class BrokerProcess {
     this.#listening.reject(new BrokerStartError(`Cannot start the broker: ${why}`));
   }
 
-  #log(line: string): void {
+  #handleLogLine(line: string): void {
     const { level, message } = parseBrokerLogLine(line) ?? { level: "", message: line };
     const { logger, memory } = this.dependencies;
-    const [, listener] = LISTENING.exec(message) ?? [];
+    const [, portKind] = LISTENING_LOG_PATTERN.exec(message) ?? [];
     if (level !== "") this.#pid = Number.parseInt(line.slice(1), 10);
-    if (level === "INF") this.id = OWN_ID.exec(message)?.[1] ?? this.id;
-    if (listener !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
-    if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
-    if (RELOAD_ENDED.test(message)) this.#reloadEnded?.();
+    if (level === "INF") this.id = SERVER_ID_LOG_PATTERN.exec(message)?.[1] ?? this.id;
+    if (portKind !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
+    if (portKind !== undefined && this.#listeningPortKinds.add(portKind).size === 2) this.#listening.resolve();
+    if (RELOAD_ENDED_LOG_PATTERN.test(message)) this.#onReloadEnded?.();
     const problem = this.#routeProblems.classify(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
-    const isInformational = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);
-    // Any client can cause these lines. With one message for all of them, the log counts them as repeats.
-    if (!isInformational && ABOUT_CLIENT.test(message))
+    const isInformational = level === "INF" || level === "DBG" || PLAINTEXT_PASSWORD_WARNING.test(message);
+    // Any client can make the broker log such lines. They all get the same log message, so that the logger treats them as repeats.
+    if (!isInformational && CLIENT_LOG_PATTERN.test(message))
       return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;
     if (level === "ERR" || level === "FTL") logger.error(message);

@@ -11,7 +11,7 @@ export type BrokerProbeResult = "greeted" | "refused" | "unknown";
 export interface BrokerWatchdogDependencies {
   /** False while the broker is down or paused on purpose. */
   readonly isExpected: () => boolean;
-  /** True while the broker answers on the connections that it has. Default: unknown. */
+  /** Returns true while the broker answers pings on its existing connections. If omitted, the broker is probed in every round. */
   readonly isResponding?: () => boolean;
   readonly pid: () => number | undefined;
   /** Kills the broker, so that it is started again. */
@@ -22,26 +22,22 @@ export interface BrokerWatchdogDependencies {
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
 }
 
-const ROUND_MS = 1000;
-/**
- * A broker that answers pings is probed only once in this many rounds, because it notifies all other brokers
- * of each new connection.
- */
+const CHECK_ROUND_MS = 1000;
+/** A broker that answers pings is probed only once in this many watchdog rounds. Probes are kept rare because the broker notifies all other brokers of each new connection. */
 const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
-/** A broker hangs if it was unresponsive for this many rounds in which it could have responded. */
+/** A broker counts as hung if it was unresponsive for this many watchdog rounds in which it wasn't waiting for CPU time. */
 const HUNG_ROUNDS = 5;
-/** A broker that is starved of CPU time is replaced only after this many rounds. */
+/** An unresponsive broker that is starved of CPU time is replaced only after this many watchdog rounds. */
 const STARVED_ROUNDS = 60;
 /** A broker that has used this much CPU time without a response is not starved, but stuck in a loop. */
-const SPIN_MS = 3000;
-/** Rounds after the first kill, in which a new broker must have answered. */
+const BUSY_LOOP_CPU_MS = 3000;
+/** After the watchdog first kills a hung broker, a new broker must respond within this many rounds. Otherwise a fault is reported. */
 const REPLACEMENT_ROUNDS = 15;
 
 /**
- * Replaces a broker that hangs. A healthy broker sends its INFO to each new connection, before any login.
+ * Replaces a broker that hangs. The watchdog probes it once per round by opening a connection: a healthy broker sends its INFO to each new connection, before any login.
  *
- * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, is one round
- * however long it was.
+ * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, counts as one round however long it was.
  */
 export class BrokerWatchdog implements Disposable {
   readonly #timer: Timer;
@@ -49,37 +45,37 @@ export class BrokerWatchdog implements Disposable {
   #cancelProbe: (() => void) | undefined;
   /** The result of the last probe, or `undefined` while it is pending. */
   #probeResult: BrokerProbeResult | undefined = "unknown";
-  #outage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
+  #currentOutage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
   /** The rounds since the broker was first killed, while no new broker has responded. */
-  #replacingRounds: number | undefined;
-  #rounds = 0;
+  #roundsSinceFirstKill: number | undefined;
+  #roundCount = 0;
 
   constructor(
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, ROUND_MS, () => this.#runRound());
+    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, CHECK_ROUND_MS, () => this.#runRound());
   }
 
-  /** Why the broker's owner should be restarted, if it should. */
+  /** The reason why the process that runs the broker should itself be restarted, or `undefined` if there is none. */
   get fault(): string | undefined {
-    return (this.#replacingRounds ?? 0) >= REPLACEMENT_ROUNDS
+    return (this.#roundsSinceFirstKill ?? 0) >= REPLACEMENT_ROUNDS
       ? "the broker hangs, and could not be replaced"
       : undefined;
   }
 
   [Symbol.dispose](): void {
     this.#timer.cancel();
-    this.#outage = undefined;
+    this.#currentOutage = undefined;
     this.#cancelProbe?.();
   }
 
   #runRound(): void {
-    if (this.#replacingRounds !== undefined && this.#probeResult !== "unknown") this.#replacingRounds += 1;
+    if (this.#roundsSinceFirstKill !== undefined && this.#probeResult !== "unknown") this.#roundsSinceFirstKill += 1;
     if (!this.dependencies.isExpected()) return this.#reset();
-    this.#rounds += 1;
+    this.#roundCount += 1;
     const isHealthy = this.#probeResult === "greeted" && this.dependencies.isResponding?.() === true;
-    if (isHealthy && this.#rounds % ROUNDS_PER_PROBE_WHILE_HEALTHY !== 0) return;
+    if (isHealthy && this.#roundCount % ROUNDS_PER_PROBE_WHILE_HEALTHY !== 0) return;
     if (this.#probeResult === undefined || this.#probeResult === "refused") void this.#replaceIfHung();
     if (this.#probeResult !== undefined) this.#probe();
   }
@@ -89,44 +85,44 @@ export class BrokerWatchdog implements Disposable {
     this.#cancelProbe = (this.dependencies.probe ?? probeBroker)(this.url, (result) => {
       this.#probeResult = result;
       if (result !== "greeted") return;
-      this.#outage = undefined;
-      this.#replacingRounds = undefined;
+      this.#currentOutage = undefined;
+      this.#roundsSinceFirstKill = undefined;
     });
   }
 
   async #replaceIfHung(): Promise<void> {
     const { pid, replace, activity = processActivity } = this.dependencies;
-    const outage = (this.#outage ??= { rounds: 0, idleRounds: 0 });
-    const id = pid();
-    const { isRunnable: wantsToRun = false, cpuTimeMs: usedMs = 0 } =
-      (id === undefined ? undefined : await activity(id)) ?? {};
-    if (outage !== this.#outage) return;
-    outage.usedMs ??= usedMs;
+    const outage = (this.#currentOutage ??= { rounds: 0, idleRounds: 0 });
+    const brokerPid = pid();
+    const { isRunnable = false, cpuTimeMs = 0 } =
+      (brokerPid === undefined ? undefined : await activity(brokerPid)) ?? {};
+    if (outage !== this.#currentOutage) return;
+    outage.usedMs ??= cpuTimeMs;
     outage.rounds += 1;
-    if (!wantsToRun) outage.idleRounds += 1;
-    const spins = outage.rounds >= HUNG_ROUNDS && usedMs - outage.usedMs >= SPIN_MS;
-    if (outage.idleRounds < HUNG_ROUNDS && outage.rounds < STARVED_ROUNDS && !spins) return;
-    this.#replacingRounds ??= 0;
-    this.#outage = undefined;
+    if (!isRunnable) outage.idleRounds += 1;
+    const isInBusyLoop = outage.rounds >= HUNG_ROUNDS && cpuTimeMs - outage.usedMs >= BUSY_LOOP_CPU_MS;
+    if (outage.idleRounds < HUNG_ROUNDS && outage.rounds < STARVED_ROUNDS && !isInBusyLoop) return;
+    this.#roundsSinceFirstKill ??= 0;
+    this.#currentOutage = undefined;
     replace();
   }
 
   #reset(): void {
     this.#cancelProbe?.();
     this.#probeResult = "unknown";
-    this.#outage = undefined;
+    this.#currentOutage = undefined;
   }
 }
 
 function probeBroker(url: string, onResult: (result: BrokerProbeResult) => void): () => void {
   const socket = connect(parseHostAndPort(url));
-  const end = (result: BrokerProbeResult): void => {
+  const finishProbe = (result: BrokerProbeResult): void => {
     socket.destroy();
     onResult(result);
   };
   socket
-    .once("data", () => end("greeted"))
-    .once("end", () => end("refused"))
-    .on("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "unknown"));
+    .once("data", () => finishProbe("greeted"))
+    .once("end", () => finishProbe("refused"))
+    .on("error", ({ code }: NodeJS.ErrnoException) => finishProbe(code === "ECONNREFUSED" ? "refused" : "unknown"));
   return () => socket.destroy();
 }

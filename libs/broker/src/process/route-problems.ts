@@ -1,24 +1,18 @@
-/**
- * Matches what a broker logs when the other side of a route speaks HTTP. Open routes have no login, so
- * "authentication error" means that too.
- */
-const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
-/** Matches what a broker logs when the other one has locked its routes. */
-const LOCKED_OUT = / - rid:\d+ - Route Error '?Authorization Violation/;
-const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
-const ABOUT_CLIENT = / - [cw]id:\d+ - /;
-/**
- * Matches a connection that only carries a message: a member of another cluster has put its claim into the
- * cluster name.
- */
+/** Matches what a broker logs when the other side of a route speaks HTTP. Unlocked routes need no login, so an "authentication error" on a route also means that the other side speaks HTTP. */
+const PEER_SPEAKS_HTTP_PATTERN = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
+/** Matches what a broker logs when the remote broker is configured to refuse all routes. */
+const ROUTE_REFUSED_PATTERN = / - rid:\d+ - Route Error '?Authorization Violation/;
+const CLUSTER_NAME_MISMATCH_PATTERN = /cluster name "(.*)" does not match "(.*)"/;
+const CLIENT_LOG_PATTERN = / - [cw]id:\d+ - /;
+/** Matches the log line for a refused route that only served to pass a message. A member of another cluster sends such a message by putting it into the cluster name of its CONNECT, after `claim~`. */
 const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
-/** Matches the line that a broker logs after the one that names both clusters. */
-const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
+/** Matches the redundant line that a broker logs after it has reported two different cluster names. */
+const CLUSTER_CONFLICT_PATTERN = /cluster name from remote server conflicts|Cluster Name Conflict/;
 const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
-/** The parts of a line that differ between two attempts. */
+/** Matches the parts of a log line that differ between two connection attempts, such as ports and attempt numbers. */
 const ATTEMPT_DETAILS = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
-const LOG_REPEAT_MS = 5 * 60_000;
-const PROBLEMS_MAX = 100;
+const LOG_REPEAT_INTERVAL_MS = 5 * 60_000;
+const TRACKED_PROBLEMS_MAX = 100;
 /** How long a refusal counts as recent. A broker that is refused dials again every second. */
 const RECENT_REFUSAL_MS = 4000;
 
@@ -27,59 +21,53 @@ export interface RouteProblem {
   readonly text: string;
 }
 
-/**
- * Rate-limits the broker's log lines about routes. A broker complains about each attempt to connect to
- * another one, many times a second. Each problem is logged only once in a while.
- */
+/** Rate-limits the broker's log lines about routes. A broker logs each failed attempt to connect to another broker, many times a second. This class lets each problem through only once every few minutes. */
 export class RouteProblems {
   /** True while the broker refuses all other brokers. */
   isLocked = false;
-  readonly #loggedAt = new Map<string, number>();
-  readonly #refusedAt = new Map<string, number>();
+  readonly #loggedAtByProblem = new Map<string, number>();
+  readonly #refusedAtByCluster = new Map<string, number>();
 
-  /**
-   * Returns the names of the clusters whose brokers were refused recently, and the cluster name of the broker
-   * that refused them.
-   */
+  /** Returns the cluster names from recent route refusals that were caused by differing names. The names of both sides of each refusal are included. */
   refusedClusters(now: number): string[] {
-    return [...this.#refusedAt].filter(([, at]) => now - at < RECENT_REFUSAL_MS).map(([name]) => name);
+    return [...this.#refusedAtByCluster].filter(([, refusedAt]) => now - refusedAt < RECENT_REFUSAL_MS).map(([name]) => name);
   }
 
-  /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
+  /** Returns the level and text with which to log a broker's log line about a route, or `undefined` if the line is about something else. */
   classify(line: string, now: number): RouteProblem | undefined {
-    if (this.#refusedAt.size >= PROBLEMS_MAX) this.#refusedAt.clear();
-    // A client controls parts of the lines about it, and must not be able to fake a line about a peer.
-    if (ABOUT_CLIENT.test(line)) return undefined;
-    for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#refusedAt.set(name, now);
-    if (CONFLICT.test(line) || CLAIM_ANNOUNCEMENT.test(line)) return { level: "debug", text: line };
+    if (this.#refusedAtByCluster.size >= TRACKED_PROBLEMS_MAX) this.#refusedAtByCluster.clear();
+    // Lines about clients are ignored. A client controls parts of these lines, and must not be able to fake a line about a peer.
+    if (CLIENT_LOG_PATTERN.test(line)) return undefined;
+    for (const name of CLUSTER_NAME_MISMATCH_PATTERN.exec(line)?.slice(1) ?? []) this.#refusedAtByCluster.set(name, now);
+    if (CLUSTER_CONFLICT_PATTERN.test(line) || CLAIM_ANNOUNCEMENT.test(line)) return { level: "debug", text: line };
     const problem = describeProblem(line, this.isLocked);
     if (problem === undefined) return undefined;
-    if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < LOG_REPEAT_MS)
+    if (now - (this.#loggedAtByProblem.get(problem.text) ?? -Infinity) < LOG_REPEAT_INTERVAL_MS)
       return { level: "debug", text: line };
-    if (this.#loggedAt.size >= PROBLEMS_MAX) this.#loggedAt.clear();
-    this.#loggedAt.set(problem.text, now);
+    if (this.#loggedAtByProblem.size >= TRACKED_PROBLEMS_MAX) this.#loggedAtByProblem.clear();
+    this.#loggedAtByProblem.set(problem.text, now);
     return problem;
   }
 }
 
 function describeProblem(line: string, isLocked: boolean): RouteProblem | undefined {
-  if (isLocked && SPEAKS_HTTP.test(line))
+  if (isLocked && PEER_SPEAKS_HTTP_PATTERN.test(line))
     return {
       level: "warn",
       text: "a connection to the peer URL is refused, because this member is alone in its cluster. Add a new member before you start it. If this cluster had other members, this one has lost its data: stop it",
     };
-  if (LOCKED_OUT.test(line))
+  if (ROUTE_REFUSED_PATTERN.test(line))
     return {
       level: "warn",
       text: "a peer refuses this member, because it is alone in its cluster. Add this member there with `quorate member add`",
     };
-  if (SPEAKS_HTTP.test(line))
+  if (PEER_SPEAKS_HTTP_PATTERN.test(line))
     return { level: "info", text: "a peer speaks HTTP, as etcd does. It is reached once it runs as Quorate" };
-  const names = OTHER_CLUSTER.exec(line)?.slice(1).sort().join(" and ");
-  if (names !== undefined)
+  const clusterNames = CLUSTER_NAME_MISMATCH_PATTERN.exec(line)?.slice(1).sort().join(" and ");
+  if (clusterNames !== undefined)
     return {
       level: "warn",
-      text: `a peer is kept out, because the clusters differ: ${names}. The id after a ~ is that of a recovered, restored or forced cluster`,
+      text: `a peer is kept out, because the clusters differ: ${clusterNames}. The id after a ~ is that of a recovered, restored or forced cluster`,
     };
   return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS, "") } : undefined;
 }

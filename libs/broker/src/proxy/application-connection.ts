@@ -42,10 +42,7 @@ import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
-  /**
-   * True if the client has sent credentials of its own, right or wrong. The broker's permissions then protect
-   * its inbox.
-   */
+  /** True if the client has sent credentials of its own, whether valid or not. The broker's permissions then protect the client's inbox. */
   readonly hasSecret: boolean;
   /**
    * Only requests whose reply subject has this prefix may bypass the broker. `undefined` turns the bypass
@@ -60,16 +57,16 @@ export interface ApplicationConnectionOptions extends InboxGuardOptions {
 
 export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly client: Duplex;
-  /** The client's own connection to the broker, on which its login was sent. */
+  /** The proxy's connection to the broker for this client. The client's login has already been sent on it. */
   readonly broker: Duplex;
-  /** The gateway of this process. `undefined`: the broker must get all requests. */
+  /** Returns the gateway of this process, or `undefined` if all requests must go through the broker. */
   readonly gateway: () => Pick<GatewayLink, "accepts" | "call" | "flush"> | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly unread: UnreadMessages;
   /** Called with each INFO line that the broker sends after the first. */
   readonly onInfo?: (line: string) => void;
-  /** Called at the broker's first pong, which shows that it has accepted the login. */
+  /** Called at the broker's first pong, which shows that the broker has accepted the login. */
   readonly onLoginAccepted?: () => void;
   /** Called with an unexpected exception, which has ended the connection. */
   readonly onBug: (error: unknown) => void;
@@ -84,17 +81,11 @@ interface IncomingMessage {
 
 /** The broker's own limit for a line, `max_control_line`. */
 const LINE_BYTES_MAX = 4096;
-/**
- * The most inbox subscriptions that are tracked for a client, which usually has one or a few. The broker
- * delivers the responses to further ones.
- */
-const INBOXES_MAX = 16;
-/** Gateways take requests of this size by default, even if the broker takes less. */
+/** The maximum number of inbox subscriptions that are tracked per client. A client usually has one or a few. Responses to untracked inboxes go through the broker. */
+const TRACKED_INBOXES_MAX = 16;
+/** The request size that gateways accept by default, even if the broker's `max_payload` is lower. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
-/**
- * The subjects that may bypass the broker. Lines are read as Latin-1 here, and as UTF-8 behind the broker, so
- * only ASCII is the same on both paths.
- */
+/** Matches the subjects that may bypass the broker. The proxy decodes lines as Latin-1, while a gateway behind the broker decodes them as UTF-8. Only an ASCII subject is the same on both paths. */
 const ASCII_SUBJECT = /^[!-~]{1,256}$/;
 /**
  * After this many requests, the connection yields to the event loop, so that Raft and other clients can run.
@@ -105,51 +96,42 @@ const REQUESTS_PER_YIELD = 256;
  * own limit for slow consumers.
  */
 const UNSENT_BYTES_MAX = 256 * 1024;
-/**
- * How often the broker gets a keepalive while requests bypass it. It is less than the broker's
- * `ping_interval`.
- */
+/** The interval of keepalives to the broker while a client's requests bypass the broker. It is shorter than the broker's `ping_interval`. */
 const BROKER_KEEPALIVE_MS = 1000;
-/**
- * How often a client gets a keepalive while it uploads a message. The client library gives a connection up
- * after a second without receiving a byte.
- */
+/** The interval of keepalives to a client while it uploads a message. The client library drops a connection on which it has received nothing for a second. */
 const UPLOAD_KEEPALIVE_MS = 250;
 /** How long a client may read its buffered messages after the broker has closed its connection. */
 const DRAIN_TIMEOUT_MS = 10_000;
 /** Matches the one wildcard subscription on which a NATS library receives all its responses. */
 const WILDCARD_INBOX = /inbox\..*\.[*>]$/i;
-const BELOW_INBOX = /inbox\./i;
+const INBOX_SUBJECT_PATTERN = /inbox\./i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
 const PING = `PING${LINE_END}`;
 const PONG = `PONG${LINE_END}`;
 const UPLOAD_TIMEOUT_MESSAGE = "the rest of a message did not arrive in time";
-const THROUGH_BROKER: ResponseWriter = () => false;
+const RESPOND_THROUGH_BROKER: ResponseWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
-  /** True once the client has made a call that needs a quorum. `LameDuck` disconnects only such clients. */
+  /** True once the client has made a call that needs a quorum. When the member loses its quorum, `LameDuck` disconnects only such clients. */
   usesQuorum = false;
-  readonly #toBroker: NatsPipe;
-  readonly #toClient: NatsPipe;
+  readonly #pipeToBroker: NatsPipe;
+  readonly #pipeToClient: NatsPipe;
   /** The subjects on which the client receives responses, by the ids of their subscriptions. */
-  readonly #inboxes = new Map<string, string>();
+  readonly #inboxSubjectsBySid = new Map<string, string>();
   readonly #upload: Upload;
-  readonly #pongs: StandInPongs;
-  /** The client's other subscriptions below an inbox. Some may have ended. */
-  readonly #otherInboxes = new Set<string>();
+  readonly #standInPongs: StandInPongs;
+  /** The client's inbox subscriptions whose messages are left to the broker. Some of them may have been unsubscribed since. */
+  readonly #brokerServedInboxes = new Set<string>();
   #inboxPrefix: string | undefined;
-  #message: IncomingMessage | undefined;
+  #incomingMessage: IncomingMessage | undefined;
   #bypassedRequests = 0;
   #unansweredPings = 0;
   #isLoginAccepted = false;
-  /**
-   * True if the broker may not have processed the login yet, or the last subscription or request that was
-   * forwarded to it.
-   */
+  /** True if the broker may not yet have processed the client's login, or the last subscription or request that was forwarded to the broker. A request must not bypass the broker while this is true. */
   #isBrokerBehind = true;
-  #brokerKeepaliveAt: number;
+  #lastBrokerKeepaliveAt: number;
   /**
    * When the client last got a keepalive during its upload. `undefined` if no message is arriving in chunks.
    */
@@ -159,35 +141,35 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, onBug: metBug, incomplete, largeRequests: turns, unread } = dependencies;
+    const { client, broker, clock, onBug, incomplete, largeRequests, unread } = dependencies;
     this.#inboxPrefix = options.inboxPrefix;
-    this.#brokerKeepaliveAt = clock.now();
-    this.#pongs = new StandInPongs(client, clock);
-    this.#toBroker = new NatsPipe(client, broker, {
-      // The broker doesn't count the verb, and tells the client why it refuses a line.
+    this.#lastBrokerKeepaliveAt = clock.now();
+    this.#standInPongs = new StandInPongs(client, clock);
+    this.#pipeToBroker = new NatsPipe(client, broker, {
+      // An authenticated client gets a higher limit here, so that the broker enforces its own limit and tells the client why. The broker's limit doesn't count the verb.
       lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#handleClientLine(text),
       payload: (bytes, isLast) => this.#handleClientPayload(bytes, isLast),
-      onBug: metBug,
+      onBug,
     });
-    this.#toClient = new NatsPipe(broker, client, {
+    this.#pipeToClient = new NatsPipe(broker, client, {
       lineBytesMax: Infinity,
       line: (text) => this.#handleBrokerLine(text),
-      payload: (bytes) => this.#toClient.forward(bytes),
-      onBug: metBug,
+      payload: (bytes) => this.#pipeToClient.forward(bytes),
+      onBug,
       onWrite: () => unread.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
     this.#upload = new Upload(options.address, {
       incomplete,
-      largeRequests: turns,
-      pipe: this.#toBroker,
+      largeRequests,
+      pipe: this.#pipeToBroker,
       onRefused,
     });
     unread.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
     client.on("drain", () => unread.forget(client));
     client.once("close", () => {
-      this.#message = undefined;
+      this.#incomingMessage = undefined;
       this.#upload.close();
       unread.forget(client);
     });
@@ -199,12 +181,9 @@ export class ApplicationConnection {
     });
   }
 
-  /**
-   * Sends the client a line of the protocol. Returns false if it is in the middle of a message, or doesn't
-   * read.
-   */
+  /** Sends the client a protocol line. Returns false if another message is only partly written to the client, or if the client has too many unread bytes. */
   sendLine(line: string): boolean {
-    return this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX);
+    return this.#pipeToClient.insert([utf8(line)], UNSENT_BYTES_MAX);
   }
 
   #handleClientLine(text: string): number | undefined {
@@ -213,34 +192,31 @@ export class ApplicationConnection {
     if (command === undefined) {
       if (!hasSecret) return undefined;
       this.#disableBypass(); // the line may be a login as another user
-      this.#toBroker.forward(text);
+      this.#pipeToBroker.forward(text);
       return 0;
     }
-    const { args, payloadBytes: bytes } = command;
-    // The broker refuses a message that is too large as soon as it has read the line.
-    if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
+    const { args, payloadBytes } = command;
+    // An oversized message is forwarded without buffering, because the broker refuses it as soon as it has read the line.
+    if (payloadBytes === undefined || payloadBytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
       this.#forwardToBroker(command);
     else {
       const isForGateway = this.dependencies.gateway()?.accepts(args[0]!) === true;
       const sid = isForGateway ? this.#findResponseSid(command) : undefined;
-      this.#message = { command, sid };
+      this.#incomingMessage = { command, sid };
       if (sid !== undefined && this.#isBrokerBehind) this.#awaitBroker();
-      this.#upload.begin(bytes);
+      this.#upload.begin(payloadBytes);
     }
-    return bytes === undefined ? 0 : bytes + LINE_END.length;
+    return payloadBytes === undefined ? 0 : payloadBytes + LINE_END.length;
   }
 
   #disableBypass(): void {
     this.#inboxPrefix = undefined;
-    this.#inboxes.clear();
+    this.#inboxSubjectsBySid.clear();
   }
 
-  /**
-   * Rejects the current message with the error response that a gateway would send. If that isn't possible,
-   * the client loses its connection.
-   */
+  /** Rejects the message that is being uploaded, with the error response that a gateway would send. If no response can be sent, the client is disconnected. */
   #refuse(reason: "too-late" | "too-many"): void {
-    const { command } = this.#message!;
+    const { command } = this.#incomingMessage!;
     const { client, gateway } = this.dependencies;
     const sid = reason === "too-many" && gateway() !== undefined ? this.#findResponseSid(command) : undefined;
     const headers = { ...serviceErrorHeaders(NO_MEMORY_ERROR), "Retry-After": "1" };
@@ -253,35 +229,31 @@ export class ApplicationConnection {
 
   #forwardToBroker({ verb, args, reply }: NatsCommand): void {
     // The line is rebuilt from the parsed command, so the broker can't parse it differently.
-    this.#toBroker.forward([verb, ...args].join(" ") + LINE_END);
-    const [first = ""] = args;
+    this.#pipeToBroker.forward([verb, ...args].join(" ") + LINE_END);
+    const [subjectOrSid = ""] = args;
     if (verb === "PING") this.#unansweredPings += 1;
-    else if (verb === "UNSUB") this.#inboxes.delete(first);
+    else if (verb === "UNSUB") this.#inboxSubjectsBySid.delete(subjectOrSid);
     else if (verb === "SUB") this.#trackSubscription(args);
-    // The heartbeats of watch streams are frequent, and need no ordering relative to other requests.
-    this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !first.includes(".watch.stream."));
+    // After a subscription or a request, later requests must wait for the broker before they bypass it. Heartbeats of watch streams are exempt: they are frequent, and need no ordering relative to other requests.
+    this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !subjectOrSid.includes(".watch.stream."));
   }
 
-  /**
-   * Records a subscription of the client. An inbox that overlaps another subscription, or is in a queue
-   * group, is left to the broker. Only the broker copies a response to several subscriptions, or picks a
-   * member of a group.
-   */
+  /** Records a subscription of the client. If an inbox overlaps another subscription, or is in a queue group, its responses are left to the broker. Only the broker can copy a response to several subscriptions, or pick a member of a queue group. */
   #trackSubscription([subject = "", ...queueAndSid]: readonly string[]): void {
     this.usesQuorum ||= needsQuorum(subject);
     const overlaps = (other: string): boolean =>
       subjectMatches(other, subject) || subjectMatches(subject, other);
-    const others = this.#otherInboxes;
-    for (const [sid, inbox] of this.#inboxes) {
+    const brokerServedInboxes = this.#brokerServedInboxes;
+    for (const [sid, inbox] of this.#inboxSubjectsBySid) {
       if (!overlaps(inbox)) continue;
-      this.#inboxes.delete(sid);
-      others.add(inbox);
+      this.#inboxSubjectsBySid.delete(sid);
+      brokerServedInboxes.add(inbox);
     }
-    const isOwn = this.#inboxPrefix !== undefined && subject.startsWith(this.#inboxPrefix);
-    if (!isOwn || !BELOW_INBOX.test(subject) || others.size >= INBOXES_MAX) return;
-    const isInbox = queueAndSid.length === 1 && WILDCARD_INBOX.test(subject) && ![...others].some(overlaps);
-    if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(queueAndSid[0]!, subject);
-    else others.add(subject);
+    const isUnderOwnInboxPrefix = this.#inboxPrefix !== undefined && subject.startsWith(this.#inboxPrefix);
+    if (!isUnderOwnInboxPrefix || !INBOX_SUBJECT_PATTERN.test(subject) || brokerServedInboxes.size >= TRACKED_INBOXES_MAX) return;
+    const isBypassableInbox = queueAndSid.length === 1 && WILDCARD_INBOX.test(subject) && ![...brokerServedInboxes].some(overlaps);
+    if (isBypassableInbox && this.#inboxSubjectsBySid.size < TRACKED_INBOXES_MAX) this.#inboxSubjectsBySid.set(queueAndSid[0]!, subject);
+    else brokerServedInboxes.add(subject);
   }
 
   /**
@@ -294,37 +266,32 @@ export class ApplicationConnection {
   }
 
   #findInboxSid(reply: string): string | undefined {
-    for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
+    for (const [sid, inbox] of this.#inboxSubjectsBySid) if (subjectMatches(inbox, reply)) return sid;
     return undefined;
   }
 
-  /**
-   * Pauses the client's input until the broker has caught up. A request must not overtake an earlier one, or
-   * a subscription for its event or its response. So it waits until the broker has read those, and then until
-   * the gateway has read what the broker has for it.
-   */
+  /** Pauses the client's input until the broker has caught up. A request that bypasses the broker must not overtake an earlier request, or a subscription to its events or its response. So the request waits until the broker has answered a ping, and then until the gateway has read what the broker has sent to it. */
   #awaitBroker(): void {
     this.#forwardToBroker({ verb: "PING", args: [], headerBytes: 0 });
-    this.#toBroker.hold();
+    this.#pipeToBroker.hold();
   }
 
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
     else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
-    // While the client's message waits here, its pong is stuck behind that message. The broker gets only
-    // complete messages, so a pong can be inserted at any time.
-    if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
+    // Answer the broker's ping on behalf of a slow client. If the client's upload is paused here, its own pong is stuck behind that upload. The broker gets only complete messages, so a pong can be inserted at any time.
+    if (text === PING && (this.#standInPongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
-    // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
-    if (this.#isBrokerBehind && this.#message?.sid !== undefined && this.#unansweredPings === 0) {
+    // Nothing is sent to the broker after the ping of `#awaitBroker`. So when no ping is unanswered, the broker has caught up, and the client's input can resume.
+    if (this.#isBrokerBehind && this.#incomingMessage?.sid !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
-      const release = (): void => this.#toBroker.release();
+      const release = (): void => this.#pipeToBroker.release();
       Promise.resolve(this.dependencies.gateway()?.flush()).then(release, release);
       return 0;
     }
-    this.#toClient.forward(text);
-    const bytes = MESSAGE_LINE.exec(text)?.[1];
-    return bytes === undefined ? 0 : Number(bytes) + LINE_END.length;
+    this.#pipeToClient.forward(text);
+    const payloadSize = MESSAGE_LINE.exec(text)?.[1];
+    return payloadSize === undefined ? 0 : Number(payloadSize) + LINE_END.length;
   }
 
   #handleBrokerPong(): void {
@@ -335,46 +302,40 @@ export class ApplicationConnection {
   }
 
   #handleClientPayload(bytes: Buffer, isLast: boolean): void {
-    if (this.#message === undefined) return this.#toBroker.forward(bytes);
-    const { command, sid } = this.#message;
+    if (this.#incomingMessage === undefined) return this.#pipeToBroker.forward(bytes);
+    const { command, sid } = this.#incomingMessage;
     const payload = this.#upload.add(bytes, isLast);
     if (!isLast) return this.#keepAliveDuringUpload();
     this.#uploadKeepaliveAt = undefined;
-    this.#message = undefined;
+    this.#incomingMessage = undefined;
     if (payload === undefined) return;
     this.usesQuorum ||= needsQuorum(
       command.args[0]!,
       payload.subarray(command.headerBytes, -LINE_END.length),
     );
-    if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, payload))
+    if (sid !== undefined && this.#inboxSubjectsBySid.has(sid) && this.#callGateway(command, sid, payload))
       return this.#afterBypassedRequest();
     this.#forwardToBroker(command);
-    this.#toBroker.forward(payload);
+    this.#pipeToBroker.forward(payload);
   }
 
-  /**
-   * @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then
-   *   tells the client.
-   */
+  /** Passes a request directly to the gateway of this process. Returns false if the gateway has stopped meanwhile, or if the message is malformed. The message must then go to the broker, which reports the error to the client. */
   #callGateway(command: NatsCommand, sid: string, bytes: Buffer): boolean {
     const { args, reply = "", headerBytes } = command;
-    const end = bytes.length - LINE_END.length;
-    if (bytes.toString("latin1", end) !== LINE_END || headerBytes > end) return false;
+    const payloadEnd = bytes.length - LINE_END.length;
+    if (bytes.toString("latin1", payloadEnd) !== LINE_END || headerBytes > payloadEnd) return false;
     const message = {
       subject: args[0]!,
       reply,
       headers: headerBytes === 0 ? undefined : readHeaderBlock(bytes.subarray(0, headerBytes)).headers,
-      payload: bytes.subarray(headerBytes, end),
+      payload: bytes.subarray(headerBytes, payloadEnd),
       noResponders: false,
     };
-    const respond = this.options.hasSecret ? THROUGH_BROKER : this.#writeResponse.bind(this, reply, sid);
+    const respond = this.options.hasSecret ? RESPOND_THROUGH_BROKER : this.#writeResponse.bind(this, reply, sid);
     return this.dependencies.gateway()?.call(message, respond) === true;
   }
 
-  /**
-   * On a slow link, the client's own ping waits behind its message. A ping from here shows it that the
-   * connection works.
-   */
+  /** Sends keepalives while a client uploads a long message. On a slow link, the client's own ping is stuck behind that message. A ping from the proxy shows the client that the connection still works. */
   #keepAliveDuringUpload(): void {
     this.#keepBrokerAlive();
     const now = this.dependencies.clock.now();
@@ -388,19 +349,16 @@ export class ApplicationConnection {
     this.#keepBrokerAlive();
     this.#bypassedRequests += 1;
     if (this.#bypassedRequests % REQUESTS_PER_YIELD !== 0) return;
-    this.#toBroker.hold();
-    this.dependencies.scheduler.post(() => this.#toBroker.release());
+    this.#pipeToBroker.hold();
+    this.dependencies.scheduler.post(() => this.#pipeToBroker.release());
   }
 
-  /**
-   * Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing,
-   * and the client's own pongs may wait long behind its requests.
-   */
+  /** Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing, and the client's own pongs may be queued for a long time behind its requests. */
   #keepBrokerAlive(): void {
     const now = this.dependencies.clock.now();
-    if (now - this.#brokerKeepaliveAt < BROKER_KEEPALIVE_MS) return;
-    this.#brokerKeepaliveAt = now;
-    this.#toBroker.forward(PONG);
+    if (now - this.#lastBrokerKeepaliveAt < BROKER_KEEPALIVE_MS) return;
+    this.#lastBrokerKeepaliveAt = now;
+    this.#pipeToBroker.forward(PONG);
   }
 
   #writeResponse(
@@ -410,15 +368,15 @@ export class ApplicationConnection {
     reply?: string,
     headers?: Headers,
   ): boolean {
-    if (!this.#inboxes.has(sid)) return false;
-    const route = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
-    if (headers === undefined) return this.#send(`MSG ${route} ${payload.length}`, [payload]);
-    const block = writeHeaderBlock(headers);
-    return this.#send(`HMSG ${route} ${block.length} ${block.length + payload.length}`, [block, payload]);
+    if (!this.#inboxSubjectsBySid.has(sid)) return false;
+    const routingArgs = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
+    if (headers === undefined) return this.#send(`MSG ${routingArgs} ${payload.length}`, [payload]);
+    const headerBlock = writeHeaderBlock(headers);
+    return this.#send(`HMSG ${routingArgs} ${headerBlock.length} ${headerBlock.length + payload.length}`, [headerBlock, payload]);
   }
 
   #send(line: string, parts: readonly Uint8Array[]): boolean {
     const head = Buffer.from(line + LINE_END, "latin1");
-    return this.#toClient.insert([head, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
+    return this.#pipeToClient.insert([head, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
   }
 }

@@ -2,19 +2,13 @@ import type { ClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { inboxTokenOf, type BrokerLogin } from "../config/broker-users";
 
-/**
- * Matches a lowercase field name. The broker ignores the case of field names. So with `NKEY` beside `nkey`,
- * it would check another user than the one found here.
- */
+/** Matches a lowercase field name of a CONNECT line. The broker ignores the case of field names. So if a client sent both `NKEY` and `nkey`, the broker could authenticate a different user than the proxy assumes. */
 const LOWERCASE_FIELD = /^[a-z_]+$/;
 
-/**
- * Finds the inbox prefix of the application that a login names. Only the broker can check whether its secret
- * is right.
- */
+/** Finds the inbox prefix of the application that a CONNECT line names. This class doesn't authenticate the application: only the broker checks the secret. */
 export class ApplicationInboxes {
-  readonly #byKey = new Map<unknown, string>();
-  readonly #byUser = new Map<unknown, string>();
+  readonly #prefixesByPublicKey = new Map<unknown, string>();
+  readonly #prefixesByUser = new Map<unknown, string>();
 
   constructor(
     private readonly cluster: ClusterName,
@@ -23,14 +17,14 @@ export class ApplicationInboxes {
     this.replace(logins);
   }
 
-  /** @param logins Users of the broker. Those without the role `client` are left out. */
+  /** Replaces the known applications. Logins without the role `client` are ignored. */
   replace(logins: readonly BrokerLogin[]): void {
-    this.#byKey.clear();
-    this.#byUser.clear();
+    this.#prefixesByPublicKey.clear();
+    this.#prefixesByUser.clear();
     for (const login of logins.filter(({ roles }) => roles.includes("client"))) {
       const prefix = `${new Subjects(this.cluster).inbox(inboxTokenOf(login))}.`;
-      if ("user" in login) this.#byUser.set(login.user, prefix);
-      else this.#byKey.set(login.publicKey, prefix);
+      if ("user" in login) this.#prefixesByUser.set(login.user, prefix);
+      else this.#prefixesByPublicKey.set(login.publicKey, prefix);
     }
   }
 
@@ -44,6 +38,6 @@ export class ApplicationInboxes {
     const isUnambiguous =
       Object.keys(login).every((name) => LOWERCASE_FIELD.test(name)) &&
       [nkey, user, jwt, token].filter(Boolean).length === 1;
-    return isUnambiguous ? (this.#byKey.get(nkey) ?? this.#byUser.get(user)) : undefined;
+    return isUnambiguous ? (this.#prefixesByPublicKey.get(nkey) ?? this.#prefixesByUser.get(user)) : undefined;
   }
 }

@@ -1,24 +1,18 @@
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 
-const ALL_ADDRESSES = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
+const WILDCARD_HOST_PATTERN = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
 
-/**
- * Returns the URLs with this machine's address in place of "all addresses" (`0.0.0.0`), which others can't
- * connect to. The same URLs if the machine has no address on a network.
- */
+/** Replaces the wildcard host (`0.0.0.0` or `[::]`) in URLs with this machine's address, so that other machines can connect. The URLs are returned unchanged if the machine has no network address. */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
-  if (!urls.some((url) => ALL_ADDRESSES.test(url))) return urls;
+  if (!urls.some((url) => WILDCARD_HOST_PATTERN.test(url))) return urls;
   const host = defaultHost(networkInterfaces(), readRouteTable());
-  return host === undefined ? urls : urls.map((url) => url.replace(ALL_ADDRESSES, `$1${host}`));
+  return host === undefined ? urls : urls.map((url) => url.replace(WILDCARD_HOST_PATTERN, `$1${host}`));
 }
 
-/**
- * True if other machines can reach the listen URL at several addresses, so that no single one serves all
- * clients.
- */
+/** True if the listen URL has a wildcard host and the machine has several network addresses. No single address may then be reachable for all clients. */
 export function hasSeveralAddresses(url: string): boolean {
-  if (!ALL_ADDRESSES.test(url)) return false;
+  if (!WILDCARD_HOST_PATTERN.test(url)) return false;
   const addresses = Object.values(networkInterfaces()).flatMap(
     (interfaceAddresses) => interfaceAddresses ?? [],
   );
@@ -26,23 +20,22 @@ export function hasSeveralAddresses(url: string): boolean {
 }
 
 /**
- * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first one on a
- * network. A machine without any gets an IPv6 address, in brackets.
+ * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first external IPv4 address. On a machine without one, returns an IPv6 address in brackets.
  *
- * @param table Content of `/proc/net/route`.
+ * @param routeTable The content of `/proc/net/route`.
  */
 export function defaultHost(
   interfaces: ReturnType<typeof networkInterfaces>,
-  table: string,
+  routeTable: string,
 ): string | undefined {
-  const [, preferred = ""] = /^(\S+)\t0{8}\t/m.exec(table) ?? [];
-  const all = [interfaces[preferred] ?? [], ...Object.values(interfaces)].flatMap(
+  const [, defaultRouteInterface = ""] = /^(\S+)\t0{8}\t/m.exec(routeTable) ?? [];
+  const allAddresses = [interfaces[defaultRouteInterface] ?? [], ...Object.values(interfaces)].flatMap(
     (addresses) => addresses ?? [],
   );
-  const external = all.filter(({ internal }) => !internal);
-  // A link-local address is of no use without the name of the caller's interface.
-  const ipv6 = external.find(({ family, scopeid }) => family === "IPv6" && scopeid === 0);
-  return external.find(({ family }) => family === "IPv4")?.address ?? (ipv6 && `[${ipv6.address}]`);
+  const externalAddresses = allAddresses.filter(({ internal }) => !internal);
+  // Link-local addresses are skipped, because a client could use them only with the name of its own interface.
+  const ipv6 = externalAddresses.find(({ family, scopeid }) => family === "IPv6" && scopeid === 0);
+  return externalAddresses.find(({ family }) => family === "IPv4")?.address ?? (ipv6 && `[${ipv6.address}]`);
 }
 
 /** Returns the kernel's routing table. Only Linux has this file, so it is empty elsewhere. */

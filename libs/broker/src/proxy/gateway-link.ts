@@ -21,10 +21,7 @@ import type { UnreadMessages } from "./unread-messages";
  */
 export type ResponseWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/**
- * The most callers that are remembered. A gateway drops some malformed requests without a response, so
- * entries can leak. At this limit all are forgotten, and their responses go through the broker.
- */
+/** The maximum number of remembered callers that wait for a response. A gateway drops some malformed requests without a response, so entries can leak. At this limit all callers are forgotten, and their responses go through the broker. */
 const CALLERS_MAX = 4096;
 
 /**
@@ -35,10 +32,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   /** The gateway's endpoints, by their subjects, such as `quorate.<cluster>.kv.*`. */
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** The clients that wait for a response, by their reply subjects. */
-  readonly #callers = new Map<string, ResponseWriter>();
-  /** The subjects that every application may call. The broker checks who calls the others. */
+  readonly #respondersByReplySubject = new Map<string, ResponseWriter>();
+  /** The subjects that every application may call. Requests to other subjects must go through the broker, which checks the caller's permissions. */
   readonly #openSubjects: ReadonlySet<string>;
-  /** Gets the messages to the gateway's inbox. */
+  /** The handler for messages that are addressed to the gateway's own inbox. */
   #inboxReceiver: LinkReceiver | undefined;
 
   /** @param onServing Called once the gateway serves requests on this link. */
@@ -52,7 +49,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     this.#openSubjects = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
   }
 
-  /** True if the gateway may accept a request to `subject` directly. That can still depend on the payload. */
+  /** True if the gateway may accept a request to `subject` directly, without the broker. The final decision can still depend on the payload. */
   accepts(subject: string): boolean {
     return this.#findReceiver(subject, () => false) !== undefined;
   }
@@ -64,8 +61,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
       needsQuorum(subject, Buffer.from(payload.buffer, payload.byteOffset, payload.length)),
     );
     if (receive === undefined) return false;
-    if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
-    this.#callers.set(message.reply, respond);
+    if (this.#respondersByReplySubject.size >= CALLERS_MAX) this.#respondersByReplySubject.clear();
+    this.#respondersByReplySubject.set(message.reply, respond);
     receive(message);
     return true;
   }
@@ -103,27 +100,24 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     headers: Headers | undefined,
     lasting?: boolean,
   ): boolean {
-    const respond = this.#callers.get(subject);
-    if (respond !== undefined) this.#callers.delete(subject);
+    const respond = this.#respondersByReplySubject.get(subject);
+    if (respond !== undefined) this.#respondersByReplySubject.delete(subject);
     return (
       respond?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, lasting)
     );
   }
 
-  /**
-   * Returns the handler for a request that bypasses the broker. A gateway without its broker reaches no
-   * member, so it accepts nothing.
-   */
-  #findReceiver(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
+  /** Returns the handler for a request that bypasses the broker, or `undefined` if the request must go through the broker. A gateway that is disconnected from its broker reaches no member, so it accepts no request. */
+  #findReceiver(subject: string, requestNeedsQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
-    // Every application may send to an instance subject, and its sender has chosen this gateway.
+    // An instance subject addresses this particular gateway. Every application may send to such a subject, so no permission check is needed.
     if (subject.startsWith(`${this.inbox}.s.`))
       return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
     if (endpoint === undefined) return undefined;
-    const isAllOpen = this.#openSubjects.has(endpoint.subject);
-    if (isAllOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
-    const isOpen = isAllOpen || this.#openSubjects.has(subject);
-    return isOpen && endpoint.takesOwnReads?.() === true && !isForQuorum() ? endpoint.receive : undefined;
+    const isWholeEndpointOpen = this.#openSubjects.has(endpoint.subject);
+    if (isWholeEndpointOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
+    const isSubjectOpen = isWholeEndpointOpen || this.#openSubjects.has(subject);
+    return isSubjectOpen && endpoint.takesOwnReads?.() === true && !requestNeedsQuorum() ? endpoint.receive : undefined;
   }
 }

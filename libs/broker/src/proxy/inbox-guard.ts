@@ -5,10 +5,7 @@ import { REFUSED_PREFIX } from "../config/broker-users";
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so read the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
-  /**
-   * The public key of the broker's only user with a secret. If it is set, a client with any other login
-   * counts as one without.
-   */
+  /** If set, the public key of the broker's only authenticated user. A client with any other credentials is then treated as anonymous. */
   readonly onlyKey?: string | undefined;
 }
 
@@ -17,10 +14,7 @@ export interface NatsCommand {
   readonly verb: string;
   readonly args: readonly string[];
   readonly reply?: string | undefined;
-  /**
-   * The size of the message that follows, with its headers. The broker closes the connection unless CR LF
-   * comes after it.
-   */
+  /** The size of the message that follows the line, including its headers. The broker closes the connection if the message is not followed by CR LF. */
   readonly payloadBytes?: number;
   readonly headerBytes: number;
 }
@@ -34,17 +28,14 @@ const ARGUMENT_COUNTS = new Map<string, readonly [number, number]>([
   ["PING", [0, 0]],
   ["PONG", [0, 0]],
 ]);
-const SIZE = /^\d{1,9}$/;
+const BYTE_COUNT_PATTERN = /^\d{1,9}$/;
 
 /**
- * Parses a line that an anonymous client sends after its login, and keeps the client out of the inboxes of
- * others. All anonymous clients are one user to the broker, whose permissions can't distinguish `_INBOX.*`
- * from `_INBOX.name`. So an inbox belongs to whoever knows its random name.
+ * Parses a line that an anonymous client sends after its login, and keeps the client out of other clients' inboxes. All anonymous clients are one user to the broker, and the broker's permissions can't distinguish `_INBOX.*` from `_INBOX.name`. So the proxy forbids such wildcards, and an inbox belongs to whoever knows its random name.
  *
- * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual
- * error.
+ * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual error.
  *
- * @returns `undefined` if the line is no command of a client.
+ * @returns `undefined` if the line is not a valid client command.
  */
 export function parseGuardedCommand(line: string, options: InboxGuardOptions): NatsCommand | undefined {
   const command = parseNatsCommand(line);
@@ -59,22 +50,19 @@ export function parseGuardedCommand(line: string, options: InboxGuardOptions): N
 
 /** Parses a client's line like {@link parseGuardedCommand}, but forbids nothing. */
 export function parseNatsCommand(line: string): NatsCommand | undefined {
-  const [first = "", ...args] = line.match(/[^ \t\r\n]+/g) ?? [];
-  const verb = first.toUpperCase();
-  const [min, max] = ARGUMENT_COUNTS.get(verb) ?? [];
-  if (min === undefined || max === undefined || args.length < min || args.length > max) return undefined;
+  const [rawVerb = "", ...args] = line.match(/[^ \t\r\n]+/g) ?? [];
+  const verb = rawVerb.toUpperCase();
+  const [argCountMin, argCountMax] = ARGUMENT_COUNTS.get(verb) ?? [];
+  if (argCountMin === undefined || argCountMax === undefined || args.length < argCountMin || args.length > argCountMax) return undefined;
   if (verb !== "PUB" && verb !== "HPUB") return { verb, args, headerBytes: 0 };
   const headerBytes = verb === "HPUB" ? args.at(-2)! : "0";
-  const bytes = args.at(-1)!;
-  if (!SIZE.test(headerBytes) || !SIZE.test(bytes)) return undefined;
-  const reply = args.length === max ? args[1] : undefined;
-  return { verb, args, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
+  const totalBytes = args.at(-1)!;
+  if (!BYTE_COUNT_PATTERN.test(headerBytes) || !BYTE_COUNT_PATTERN.test(totalBytes)) return undefined;
+  const reply = args.length === argCountMax ? args[1] : undefined;
+  return { verb, args, reply, payloadBytes: Number(totalBytes), headerBytes: Number(headerBytes) };
 }
 
-/**
- * True if a subscription has a wildcard where an inbox has its name. A wildcard may not stand for a cluster
- * or its services either, because the broker's deny lists miss such patterns.
- */
+/** True if a subscription would match other clients' inboxes, because it has a wildcard in place of the inbox name. A wildcard in place of the cluster or service name counts too, because the broker's deny lists miss such patterns. */
 function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOptions): boolean {
   const tokens = subject.split(".");
   const wildcardIndex = tokens.findIndex((token) => token === "*" || token === ">");
@@ -88,7 +76,7 @@ function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOp
 /** True if a response to `reply` would reach a service, or an application with a secret. */
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [root, , group, user] = reply.split(".", 4);
-  // A client names its inbox after its login, also if the proxy has ignored that.
+  // A client names its inbox after its login, even if the proxy has discarded that login and treats the client as anonymous.
   const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === inboxTokenForKey(onlyKey);
   return root === "q" || (root === "quorate" && (group !== "inbox" || hasSecret));
 }

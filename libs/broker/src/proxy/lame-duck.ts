@@ -1,56 +1,45 @@
 /**
  * Disconnects plain NATS clients from a member that has no quorum, so that they reconnect to another member.
  *
- * Such a client knows nothing of leaders. Its broker answers every ping, so it would stay, and fail, for as
- * long as a partition lasts. NATS has one way to say "go elsewhere": the notice of lame duck mode, followed
- * by the end of the connection. The broker's own mode also refuses new clients, and can't be ended. So the
- * NATS proxy imitates it for single connections.
+ * Such a client knows nothing of Raft leaders. Its broker answers every ping, so the client would stay connected, and its calls would fail, for as long as a partition lasts. NATS has one way to send a client elsewhere: a lame duck mode notice, followed by closing the connection. The broker's own lame duck mode also refuses new clients, and can't be left again. So the NATS proxy imitates the mode for single connections.
  *
- * Only a client that has needed the quorum is disconnected. One that makes serializable reads, or requests
- * the status, stays.
+ * Only clients that have made a call that needs a quorum are disconnected. A client that only makes serializable reads or status requests stays.
  */
 import type { Clock } from "@quorate/base";
 import { decodeBatchRequest, decodeMessage, etcdserverpb, tryDecode } from "@quorate/protocol";
 import { groupSubjectOf } from "@quorate/transport";
 
-/** A client's connection, as far as it is needed here. */
+/** The part of a client's connection that {@link LameDuck} uses. */
 export interface ClientConnection {
   readonly host: string;
-  /** Whether it has made a call that needs a quorum, or has subscribed to changes. */
+  /** Whether the client has made a call that needs a quorum, or has subscribed to change events. */
   readonly usesQuorum: boolean;
-  /** Sends an INFO with these further fields. Returns false if that isn't possible right now. */
+  /** Sends the client an INFO line with these additional fields. Returns false if the line can't be sent right now. */
   notify(fields: { readonly ldm: true; readonly connect_urls: readonly string[] }): boolean;
   close(): void;
 }
 
-/** The time from the notice until the connection ends. */
-const GRACE_MS = 400;
-/**
- * The longest that a client may stay if it connects during the outage. It may have nowhere else to go, so it
- * may stay as long as the outage had lasted when it connected.
- */
-const STAY_MS_MAX = 10_000;
+/** The time between the lame duck notice and the closing of the client's connection. */
+const LAME_DUCK_GRACE_MS = 400;
+/** The maximum time for which a client stays connected if it connects during a quorum outage. Such a client may have nowhere else to go, so it may stay for as long as the outage had lasted when it connected, up to this limit. */
+const STAY_DURING_OUTAGE_MS_MAX = 10_000;
 /**
  * How long the reconnect of a disconnected client is refused. Some NATS libraries first reconnect to the same
  * broker at once, and try the next one only if that fails.
  */
 const REFUSE_RECONNECT_MS = 1000;
-/**
- * How long the address of a broker is remembered after it was last announced, while the member has a leader.
- * It may soon be the address of another pod.
- */
+/** How long a broker's address is remembered after it was last advertised, unless this member is partitioned. The time is limited because the address may soon belong to another pod. */
 const WITHDRAWN_URL_TTL_MS = 60_000;
-const NEEDS_QUORUM = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
+const QUORUM_SUBJECT_PATTERN = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 
 /**
  * True if a message to this subject can only be served with a quorum.
  *
- * @param payload The payload without headers. A probe is an empty batch, so a client that makes only
- *   serializable reads stays at its member.
+ * @param payload The payload without headers. Serializable reads need no quorum, and neither does an empty batch, which clients send as a probe.
  */
-export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
-  const subject = groupSubjectOf(sentTo) ?? sentTo;
-  if (!NEEDS_QUORUM.test(subject)) return false;
+export function needsQuorum(targetSubject: string, payload?: Buffer): boolean {
+  const subject = groupSubjectOf(targetSubject) ?? targetSubject;
+  if (!QUORUM_SUBJECT_PATTERN.test(subject)) return false;
   if (payload === undefined) return true;
   if (subject.endsWith(".kv.batch"))
     return (
@@ -65,64 +54,61 @@ export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
   );
 }
 
-function isSerializable(range: Uint8Array): boolean {
+function isSerializable(rangeRequestBytes: Uint8Array): boolean {
   const decode = (bytes: Uint8Array): boolean =>
     decodeMessage("RangeRequest", etcdserverpb.RangeRequest, bytes).serializable;
-  return tryDecode(decode, range) === true;
+  return tryDecode(decode, rangeRequestBytes) === true;
 }
 
 export class LameDuck {
   /** The connected clients, with the times at which they connected and got the lame duck notice. */
   readonly #clients = new Map<ClientConnection, { readonly connectedAt: number; notifiedAt?: number }>();
-  /**
-   * The addresses of all brokers, with the time since which they are no longer announced. A partitioned
-   * broker stops announcing the others.
-   */
-  readonly #urls = new Map<string, number>();
+  /** The addresses of all brokers, each with the time since which it is no longer advertised (`Infinity` while it is). Addresses are remembered because a partitioned broker stops advertising the other brokers. */
+  readonly #withdrawnAtByBrokerUrl = new Map<string, number>();
   /** For each host, the number of connections that were just closed and have not tried to reconnect yet. */
-  readonly #recentlyClosed = new Map<string, { readonly count: number; readonly at: number }>();
+  readonly #recentlyClosedByHost = new Map<string, { readonly count: number; readonly at: number }>();
   #partitionedAt: number | undefined;
 
   constructor(private readonly clock: Clock) {}
 
-  /** @returns The function to call when the connection has ended. */
+  /** Registers a client. Returns the function to call when the client's connection has ended. */
   add(client: ClientConnection): () => void {
     this.#clients.set(client, { connectedAt: this.clock.now() });
     return () => void this.#clients.delete(client);
   }
 
-  /** Called for each new connection. It refuses one for each connection of this host that was just closed. */
+  /** Whether to refuse a new connection from this host. One reconnect is refused for each connection of the host that was just closed, so that the client tries another member. */
   refuses(host: string): boolean {
-    const { count = 0, at = 0 } = this.#recentlyClosed.get(host) ?? {};
-    if (count === 0 || this.clock.now() - at >= REFUSE_RECONNECT_MS) return false;
-    this.#recentlyClosed.set(host, { count: count - 1, at });
+    const { count = 0, at: closedAt = 0 } = this.#recentlyClosedByHost.get(host) ?? {};
+    if (count === 0 || this.clock.now() - closedAt >= REFUSE_RECONNECT_MS) return false;
+    this.#recentlyClosedByHost.set(host, { count: count - 1, at: closedAt });
     return true;
   }
 
   /** Called with the `connect_urls` of each INFO of the broker. */
   updateBrokerUrls(urls: unknown): void {
     const now = this.clock.now();
-    for (const [url, withdrawnAt] of this.#urls) this.#urls.set(url, Math.min(withdrawnAt, now));
-    for (const url of Array.isArray(urls) ? urls.map(String) : []) this.#urls.set(url, Infinity);
+    for (const [url, withdrawnAt] of this.#withdrawnAtByBrokerUrl) this.#withdrawnAtByBrokerUrl.set(url, Math.min(withdrawnAt, now));
+    for (const url of Array.isArray(urls) ? urls.map(String) : []) this.#withdrawnAtByBrokerUrl.set(url, Infinity);
   }
 
-  /** Must be called a few times a second. Returns the number of clients that it has told to leave. */
+  /** Sends lame duck notices and closes connections as needed. Must be called a few times a second. Returns the number of clients that were notified in this call. */
   check(isPartitioned: boolean): number {
     const now = this.clock.now();
-    for (const [url, withdrawnAt] of this.#urls)
-      if (!isPartitioned && now - withdrawnAt >= WITHDRAWN_URL_TTL_MS) this.#urls.delete(url);
+    for (const [url, withdrawnAt] of this.#withdrawnAtByBrokerUrl)
+      if (!isPartitioned && now - withdrawnAt >= WITHDRAWN_URL_TTL_MS) this.#withdrawnAtByBrokerUrl.delete(url);
     if (!isPartitioned && this.#partitionedAt === undefined) return 0;
-    for (const [host, { at }] of this.#recentlyClosed)
-      if (now - at >= REFUSE_RECONNECT_MS) this.#recentlyClosed.delete(host);
+    for (const [host, { at: closedAt }] of this.#recentlyClosedByHost)
+      if (now - closedAt >= REFUSE_RECONNECT_MS) this.#recentlyClosedByHost.delete(host);
     let notifiedCount = 0;
     const partitionedAt = (this.#partitionedAt ??= now);
-    for (const [client, times] of this.#clients) {
-      const { connectedAt, notifiedAt } = times;
-      const mayStay = now - connectedAt < Math.min(connectedAt - partitionedAt, STAY_MS_MAX);
+    for (const [client, clientTimes] of this.#clients) {
+      const { connectedAt, notifiedAt } = clientTimes;
+      const mayStay = now - connectedAt < Math.min(connectedAt - partitionedAt, STAY_DURING_OUTAGE_MS_MAX);
       if (notifiedAt !== undefined) {
-        if (now - notifiedAt < GRACE_MS && isPartitioned) continue;
-        this.#recentlyClosed.set(client.host, {
-          count: (this.#recentlyClosed.get(client.host)?.count ?? 0) + 1,
+        if (now - notifiedAt < LAME_DUCK_GRACE_MS && isPartitioned) continue;
+        this.#recentlyClosedByHost.set(client.host, {
+          count: (this.#recentlyClosedByHost.get(client.host)?.count ?? 0) + 1,
           at: now,
         });
         client.close();
@@ -130,15 +116,15 @@ export class LameDuck {
         isPartitioned &&
         client.usesQuorum &&
         !mayStay &&
-        client.notify({ ldm: true, connect_urls: [...this.#urls.keys()] })
+        client.notify({ ldm: true, connect_urls: [...this.#withdrawnAtByBrokerUrl.keys()] })
       ) {
-        times.notifiedAt = now;
+        clientTimes.notifiedAt = now;
         notifiedCount += 1;
       }
     }
     if (isPartitioned) return notifiedCount;
     this.#partitionedAt = undefined;
-    this.#recentlyClosed.clear();
+    this.#recentlyClosedByHost.clear();
     return 0;
   }
 }

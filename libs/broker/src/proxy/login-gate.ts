@@ -11,71 +11,65 @@
  */
 import type { Clock } from "@quorate/base";
 
-/**
- * How long a reload waits while new logins may still begin. An idle connection delays no other client during
- * this time.
- */
-const OPEN_WAIT_MS = 2000;
-/**
- * How long a reload waits after that, while new logins are blocked. NATS libraries give a connection up after
- * 2 s.
- */
-const CLOSED_WAIT_MS = 1000;
+/** The first phase of a reload's wait for a moment without logins, in which new logins may still begin. So an idle, unfinished login delays no other client during this time. */
+const WAIT_WITH_GATE_OPEN_MS = 2000;
+/** The second phase of a reload's wait for a moment without logins, in which new logins are blocked. It is short because NATS libraries give up on a connection after 2 s. */
+const WAIT_WITH_GATE_CLOSED_MS = 1000;
 
 export interface Login {
   /** Called when the client may be connected to the broker. */
   begin(): void;
-  /** Called if a reload waits no longer for this login. */
+  /** Called if a broker reload stops waiting for this login to finish. */
   onTimeout(): void;
 }
 
 export class LoginGate {
-  readonly #inProgress = new Set<Login>();
-  readonly #waiting = new Set<Login>();
+  readonly #loginsInProgress = new Set<Login>();
+  readonly #blockedLogins = new Set<Login>();
   #isClosed = false;
   #onLastLoginEnded: (() => void) | undefined;
-  #reloads = Promise.resolve();
+  #lastQueuedReload = Promise.resolve();
 
   constructor(private readonly clock: Clock) {}
 
   enter(login: Login): void {
-    if (this.#isClosed) return void this.#waiting.add(login);
-    this.#inProgress.add(login);
+    if (this.#isClosed) return void this.#blockedLogins.add(login);
+    this.#loginsInProgress.add(login);
     login.begin();
   }
 
-  /** Call this when the broker has answered the login, or the client is gone. */
+  /** Ends a login. Call this when the broker has answered the login, or the client has disconnected. */
   leave(login: Login): void {
-    this.#waiting.delete(login);
-    if (this.#inProgress.delete(login) && this.#inProgress.size === 0) this.#onLastLoginEnded?.();
+    this.#blockedLogins.delete(login);
+    if (this.#loginsInProgress.delete(login) && this.#loginsInProgress.size === 0) this.#onLastLoginEnded?.();
   }
 
   /**
-   * Runs reloads one after the other.
+   * Runs a broker reload at a moment when no login is in progress. Reloads run one after the other.
    *
-   * @param reload Must settle when the broker has finished.
+   * @param reload Must settle when the broker has finished reloading.
    */
   betweenLogins(reload: () => Promise<void>): Promise<void> {
-    const done = this.#reloads.then(() => this.#run(reload));
-    this.#reloads = done.catch(() => undefined); // the caller reports it
-    return done;
+    const reloadFinished = this.#lastQueuedReload.then(() => this.#runReload(reload));
+    this.#lastQueuedReload = reloadFinished.catch(() => undefined); // the caller gets the error from the returned promise
+    return reloadFinished;
   }
 
-  async #run(reload: () => Promise<void>): Promise<void> {
-    await this.#untilNoLogins(OPEN_WAIT_MS);
+  async #runReload(reload: () => Promise<void>): Promise<void> {
+    await this.#untilNoLogins(WAIT_WITH_GATE_OPEN_MS);
     this.#isClosed = true;
     try {
-      await this.#untilNoLogins(CLOSED_WAIT_MS);
-      for (const login of takeAll(this.#inProgress)) login.onTimeout();
+      await this.#untilNoLogins(WAIT_WITH_GATE_CLOSED_MS);
+      for (const login of takeAll(this.#loginsInProgress)) login.onTimeout();
       await reload();
     } finally {
       this.#isClosed = false;
-      for (const login of takeAll(this.#waiting)) this.enter(login);
+      for (const login of takeAll(this.#blockedLogins)) this.enter(login);
     }
   }
 
   async #untilNoLogins(waitMsMax: number): Promise<void> {
-    if (this.#inProgress.size === 0) return;
+    if (this.#loginsInProgress.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.clock.setTimer(waitMsMax, resolve);
     this.#onLastLoginEnded = resolve;
@@ -86,7 +80,7 @@ export class LoginGate {
 }
 
 function takeAll(logins: Set<Login>): Login[] {
-  const all = [...logins];
+  const removedLogins = [...logins];
   logins.clear();
-  return all;
+  return removedLogins;
 }

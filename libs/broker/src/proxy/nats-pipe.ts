@@ -6,32 +6,26 @@ const NEWLINE = 0x0a;
 export interface NatsPipeReader {
   readonly lineBytesMax: number;
   /**
-   * Gets each line with its end, in Latin-1.
+   * Called with each protocol line, including its line ending, decoded as Latin-1.
    *
-   * @returns How many bytes follow before the next line. `undefined` ends the connection.
+   * @returns The number of payload bytes that follow the line. `undefined` closes the connection.
    */
   line(text: string): number | undefined;
   /** Called with each chunk of the payload that follows a line. */
   payload(bytes: Buffer, isLast: boolean): void;
   /** Called with an exception from `line` or `payload`, which ends the connection. */
   onBug(error: unknown): void;
-  /**
-   * Called after each write. If it is set, the pipe applies no backpressure: the sender never waits for the
-   * receiver.
-   */
+  /** Called after each write to the receiver. If this callback is set, the pipe applies no backpressure: the sender never waits for the receiver. */
   readonly onWrite?: () => void;
 }
 
-/**
- * Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what is
- * forwarded.
- */
+/** Carries one direction of a NATS connection. A reader object sees each line and payload, and decides what is forwarded. */
 export class NatsPipe {
   /** The beginning of a line whose end hasn't arrived. */
   #partialLine = "";
   #payloadBytesLeft = 0;
   /** The parts of the current input chunk that the reader has forwarded. They are written together. */
-  #forwarded: Buffer[] = [];
+  #partsToWrite: Buffer[] = [];
   #pauseCount = 0;
 
   constructor(
@@ -45,10 +39,10 @@ export class NatsPipe {
 
   /** Forwards bytes to the receiver. Only the reader may call this, from one of its callbacks. */
   forward(part: Buffer | string): void {
-    this.#forwarded.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
+    this.#partsToWrite.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
   }
 
-  /** Pauses reading. The reader gets nothing more until each call is matched by a call of `release`. */
+  /** Pauses reading from the sender. Reading resumes when each call has been matched by a call of `release`. */
   hold(): void {
     this.#pauseCount += 1;
   }
@@ -59,7 +53,7 @@ export class NatsPipe {
   }
 
   /**
-   * Inserts a message between the forwarded ones.
+   * Inserts a message between the forwarded messages.
    *
    * @returns False if another message is only partly forwarded, or if more than `unsentBytesMax` would wait
    *   for the receiver.
@@ -88,10 +82,10 @@ export class NatsPipe {
       this.from.destroy();
       return this.reader.onBug(error);
     }
-    const forwarded = this.#forwarded;
-    this.#forwarded = [];
-    if (forwarded.length > 0 && this.to.writable) {
-      this.to.write(forwarded.length === 1 ? forwarded[0] : Buffer.concat(forwarded));
+    const partsToWrite = this.#partsToWrite;
+    this.#partsToWrite = [];
+    if (partsToWrite.length > 0 && this.to.writable) {
+      this.to.write(partsToWrite.length === 1 ? partsToWrite[0] : Buffer.concat(partsToWrite));
       this.reader.onWrite?.();
     }
     this.#pauseOrResume();
@@ -106,15 +100,15 @@ export class NatsPipe {
   }
 
   #readLine(chunk: Buffer, offset: number): number {
-    const end = chunk.indexOf(NEWLINE, offset) + 1 || chunk.length;
-    const line = this.#partialLine + chunk.toString("latin1", offset, end);
-    const isComplete = chunk[end - 1] === NEWLINE;
+    const lineEnd = chunk.indexOf(NEWLINE, offset) + 1 || chunk.length;
+    const line = this.#partialLine + chunk.toString("latin1", offset, lineEnd);
+    const isComplete = chunk[lineEnd - 1] === NEWLINE;
     this.#partialLine = isComplete ? "" : line;
-    let bytes: number | undefined;
-    if (line.length <= this.reader.lineBytesMax) bytes = isComplete ? this.reader.line(line) : 0;
-    if (bytes === undefined) this.from.destroy();
-    else this.#payloadBytesLeft = bytes;
-    return end;
+    let payloadBytes: number | undefined;
+    if (line.length <= this.reader.lineBytesMax) payloadBytes = isComplete ? this.reader.line(line) : 0;
+    if (payloadBytes === undefined) this.from.destroy();
+    else this.#payloadBytesLeft = payloadBytes;
+    return lineEnd;
   }
 
   #pauseOrResume(): void {

@@ -26,9 +26,9 @@ export interface NatsProxyOptions extends InboxGuardOptions {
   readonly url: string;
   /** Address of this member's broker, on the loopback address. */
   readonly brokerUrl: string;
-  /** For `tls://`. */
+  /** The TLS settings, if `url` has the scheme `tls://`. */
   readonly tls: TlsOptions | undefined;
-  /** True if the broker lets no client in without a secret. */
+  /** True if the broker accepts only clients with credentials. */
   readonly needsSecret?: boolean;
   /** The applications with a secret whose requests may bypass the broker. Default: none. */
   readonly inboxes?: ApplicationInboxes;
@@ -43,17 +43,10 @@ interface PendingLogin {
   readonly onLoginAccepted: () => void;
 }
 
-/**
- * The size limit of the INFO and CONNECT lines. No client or broker exceeds it: a login with a JWT has some
- * KiB.
- */
+/** The size limit of the INFO and CONNECT lines. Real clients and brokers stay far below it: even a login with a JWT has only a few KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/**
- * The NATS proxy accepts applications, and connects them with this member's broker. It exists because
- * nats-server can't isolate anonymous clients from each other. nats-server also knows neither certificate
- * revocation lists nor allowed names, and would encrypt the member's own connections too.
- */
+/** The NATS proxy accepts connections from applications, and connects them to this member's broker. The proxy exists because nats-server can't isolate anonymous clients from each other. nats-server also supports neither certificate revocation lists nor lists of allowed names. And if it served TLS itself, the member's own connections would be encrypted too. */
 export class NatsProxy {
   readonly lameDuck = new LameDuck(systemClock);
   /**
@@ -62,14 +55,14 @@ export class NatsProxy {
    */
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
-  readonly #termination: TlsTermination | undefined;
-  /** Each client by its address, until the end of its handshake. */
+  readonly #tlsTermination: TlsTermination | undefined;
+  /** The clients that have not finished their handshake, keyed by their address and port. */
   readonly #pendingLogins = new Map<string, PendingLogin>();
-  readonly #logins = new LoginGate(systemClock);
-  readonly #shared: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
+  readonly #loginGate = new LoginGate(systemClock);
+  readonly #sharedDependencies: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
-  /** The fields of the broker's last INFO, as clients get them. */
-  #info: Fields = {};
+  /** The fields of the broker's last INFO line, as rewritten for clients. */
+  #lastServerInfo: JsonFields = {};
 
   /** @throws {TlsFilesError} */
   constructor(
@@ -78,7 +71,7 @@ export class NatsProxy {
   ) {
     const memory = processMemory();
     const { largeRequestBytes, brokerPendingBytes } = memory?.budget ?? memoryBudget(undefined);
-    this.#shared = {
+    this.#sharedDependencies = {
       clock: systemClock,
       scheduler: systemScheduler,
       incomplete: incompleteRequests(),
@@ -91,7 +84,7 @@ export class NatsProxy {
       ),
       onBug: (error) => logRequestBug(logger, error),
     };
-    this.#termination =
+    this.#tlsTermination =
       options.tls &&
       new TlsTermination(options.tls, {
         revoked,
@@ -106,11 +99,11 @@ export class NatsProxy {
     });
   }
 
-  /** The address for applications that learn it from another member's broker. */
+  /** Returns this proxy's address as the brokers advertise it to applications, for failover from other members. */
   announcedUrl(advertised: AdvertisedUrls): string {
     const { url } = this.options;
-    const reachable = reachableUrls([url])[0]!;
-    return reachable === url ? url : announcedUrl(reachable, advertised, networkInterfaces());
+    const reachableUrl = reachableUrls([url])[0]!;
+    return reachableUrl === url ? url : announcedUrl(reachableUrl, advertised, networkInterfaces());
   }
 
   /** @throws {ListenError} The address can't be used. */
@@ -125,16 +118,16 @@ export class NatsProxy {
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       wrap: (link) =>
-        new GatewayLink(link, cluster, (serving) => (this.#gateway = serving), this.#shared.unread),
+        new GatewayLink(link, cluster, (gatewayLink) => (this.#gateway = gatewayLink), this.#sharedDependencies.unread),
     };
   }
 
-  /** Runs a reload of the broker so that it refuses no client: see {@link LoginGate}. */
+  /** Runs a broker reload at a moment without logins, because the broker refuses logins that overlap with a reload: see {@link LoginGate}. */
   betweenLogins(reload: () => Promise<void>): Promise<void> {
-    return this.#logins.betweenLogins(reload);
+    return this.#loginGate.betweenLogins(reload);
   }
 
-  /** Accepts no more connections. The broker ends those that exist. */
+  /** Stops accepting connections. Existing connections end when the broker closes them. */
   close(): void {
     this.#server.close();
   }
@@ -142,35 +135,31 @@ export class NatsProxy {
   #closeOnError(client: Socket, work: Promise<void>): void {
     work.catch((error: unknown) => {
       client.destroy();
-      this.#shared.onBug(error);
+      this.#sharedDependencies.onBug(error);
     });
   }
 
   #accept(client: Socket): void {
-    let isSent = false;
-    const sent = (): void => void (isSent = true);
-    const leave = (): void => this.#logins.leave(login);
+    let isLoginSent = false;
+    const onLoginSent = (): void => void (isLoginSent = true);
+    const leaveLoginGate = (): void => this.#loginGate.leave(login);
     const login: Login = {
       begin: () =>
         this.#closeOnError(
           client,
-          this.#sendServerInfo(client, { onLoginSent: sent, onLoginAccepted: leave }),
+          this.#sendServerInfo(client, { onLoginSent, onLoginAccepted: leaveLoginGate }),
         ),
-      // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only
-      // have omitted the usual ping.
+      // A reload can't wait any longer. A client that hasn't sent its login is disconnected: it retries after a closed connection, but not after a refused login. A client that has sent its login stays, because it may just have omitted the usual ping.
       onTimeout: () => {
-        if (!isSent) client.destroy();
+        if (!isLoginSent) client.destroy();
       },
     };
-    client.on("error", () => client.destroy()).once("close", leave);
-    this.#logins.enter(login);
+    client.on("error", () => client.destroy()).once("close", leaveLoginGate);
+    this.#loginGate.enter(login);
   }
 
-  /**
-   * Connects to the broker, and forwards its INFO to the client. In NATS, the broker speaks first and without
-   * TLS. Its nonce belongs to one connection, so that connection must exist already.
-   */
-  async #sendServerInfo(client: Socket, progress: Omit<PendingLogin, "broker">): Promise<void> {
+  /** Connects to the broker, and forwards the broker's INFO to the client. In NATS, the server speaks first, before the TLS handshake. The nonce in the INFO belongs to one broker connection, so that connection must be opened now. */
+  async #sendServerInfo(client: Socket, loginCallbacks: Omit<PendingLogin, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
     const address = remoteEndpoint(client);
     client.once("close", () => {
@@ -184,40 +173,39 @@ export class NatsProxy {
       });
     const brokerInfoLine = await readLine(broker, LINE_BYTES_MAX);
     if (brokerInfoLine === undefined || client.destroyed) return void client.destroy();
-    this.#pendingLogins.set(address, { broker, ...progress });
+    this.#pendingLogins.set(address, { broker, ...loginCallbacks });
     const clientInfoLine = this.#rewriteServerInfo(brokerInfoLine);
-    this.#info = parseFields(clientInfoLine, "INFO") ?? {};
-    this.lameDuck.updateBrokerUrls(this.#info["connect_urls"]);
+    this.#lastServerInfo = parseFields(clientInfoLine, "INFO") ?? {};
+    this.lameDuck.updateBrokerUrls(this.#lastServerInfo["connect_urls"]);
     client.write(clientInfoLine, () => {
-      if (this.#termination === undefined) this.#closeOnError(client, this.#forwardLogin(client));
-      else this.#termination.accept(client);
+      if (this.#tlsTermination === undefined) this.#closeOnError(client, this.#forwardLogin(client));
+      else this.#tlsTermination.accept(client);
     });
   }
 
   async #forwardLogin(client: Socket): Promise<void> {
     const pendingLogin = this.#pendingLogins.get(remoteEndpoint(client));
     if (pendingLogin === undefined) return void client.destroy();
-    const { broker, onLoginSent: sent, onLoginAccepted: accepted } = pendingLogin;
+    const { broker, onLoginSent, onLoginAccepted } = pendingLogin;
     this.#pendingLogins.delete(remoteEndpoint(client));
     client.on("error", () => client.destroy());
-    // The broker may have told the client why it closes the connection.
+    // Flush before closing, because the broker may have sent the client the reason for closing the connection.
     broker.once("close", () => client.destroySoon());
     broker.pipe(client);
     const connectLine = await readLine(client, LINE_BYTES_MAX);
     if (connectLine === undefined) return void client.destroy();
-    const login = withLogin(connectLine, this.password, this.options.onlyKey);
-    broker.write(login);
-    sent();
-    const hasSecret = !login.includes(this.password);
+    const rewrittenConnectLine = withLogin(connectLine, this.password, this.options.onlyKey);
+    broker.write(rewrittenConnectLine);
+    onLoginSent();
+    const hasSecret = !rewrittenConnectLine.includes(this.password);
     broker.unpipe(client);
-    const fields = parseFields(login, "CONNECT") ?? {};
-    const inboxPrefix = hasSecret ? this.options.inboxes?.findInboxPrefix(fields) : "";
-    // Only the broker confirms each command, takes the headers off a response, or copies it to a shared
-    // inbox.
-    const { verbose, headers } = fields;
+    const connectFields = parseFields(rewrittenConnectLine, "CONNECT") ?? {};
+    const inboxPrefix = hasSecret ? this.options.inboxes?.findInboxPrefix(connectFields) : "";
+    // Some clients can't bypass the broker. Only the broker acknowledges each command in verbose mode, strips headers for clients without header support, and copies responses to shared inboxes.
+    const { verbose, headers } = connectFields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
-    const informed = (line: string): void =>
+    const onInfo = (line: string): void =>
       this.lameDuck.updateBrokerUrls(parseFields(line, "INFO")?.["connect_urls"]);
     const connection = new ApplicationConnection(
       {
@@ -225,11 +213,11 @@ export class NatsProxy {
         hasSecret,
         inboxPrefix,
         address: remoteEndpoint(client),
-        payloadBytesMax: Number(this.#info["max_payload"] ?? 0),
+        payloadBytesMax: Number(this.#lastServerInfo["max_payload"] ?? 0),
       },
-      { ...this.#shared, client, broker, gateway, onInfo: informed, onLoginAccepted: accepted },
+      { ...this.#sharedDependencies, client, broker, gateway, onInfo, onLoginAccepted },
     );
-    if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#registerForLameDuck(client, connection);
+    if (connectFields[CHOOSES_BROKER] !== true && !client.destroyed) this.#registerForLameDuck(client, connection);
   }
 
   #registerForLameDuck(client: Socket, connection: ApplicationConnection): void {
@@ -239,9 +227,8 @@ export class NatsProxy {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // A client replaces all that it knows of its broker with a new INFO. These fields belong to another
-        // connection, so they are left out.
-        const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#info;
+        // A new INFO replaces everything that a client knows about its broker, so the last INFO is repeated. Its per-connection fields belong to another connection, and are left out.
+        const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#lastServerInfo;
         return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
       close: () => client.destroy(),
@@ -249,10 +236,7 @@ export class NatsProxy {
     client.once("close", unregister);
   }
 
-  /**
-   * Adapts the broker's INFO line for clients. Some clients send their secret only if `auth_required` is set.
-   * Others give up if it is set and they have none.
-   */
+  /** Adapts the broker's INFO line for clients. `auth_required` is set only if credentials are really needed: some clients send their credentials only if it is set, and others give up if it is set and they have none. */
   #rewriteServerInfo(infoLine: string): string {
     const { tls, needsSecret = false } = this.options;
     return rewriteFields(infoLine, "INFO", ({ auth_required: _, ...info }) => ({
@@ -263,10 +247,7 @@ export class NatsProxy {
   }
 }
 
-/**
- * Adds a user to the login of a client that has no credentials. With `onlyKey`, that user replaces all other
- * credentials.
- */
+/** Rewrites a CONNECT line without credentials so that it logs in as the anonymous user. If `onlyKey` is given, any credentials other than that public key are replaced too. */
 export function withLogin(line: string, password: string, onlyKey?: string): string {
   return rewriteFields(line, "CONNECT", (login) => {
     const { user, auth_token: token, nkey, jwt, sig: _, ...otherFields } = login;
@@ -275,20 +256,20 @@ export function withLogin(line: string, password: string, onlyKey?: string): str
   });
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+type JsonFields = Readonly<Record<string, unknown>>;
 
-/** Changes the JSON of a protocol line. The broker refuses other lines itself. */
-function rewriteFields(line: string, verb: string, change: (fields: Fields) => Fields): string {
+/** Rewrites the JSON fields of an INFO or CONNECT line. Any other line is returned unchanged, and is left for the broker to refuse. */
+function rewriteFields(line: string, verb: string, change: (fields: JsonFields) => JsonFields): string {
   const fields = parseFields(line, verb);
   return fields === undefined ? line : `${verb} ${JSON.stringify(change(fields))}\r\n`;
 }
 
-function parseFields(line: string, verb: string): Fields | undefined {
+function parseFields(line: string, verb: string): JsonFields | undefined {
   const [, json = ""] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
   try {
-    // `JSON.stringify` would overflow the stack on deep nesting, which `parseJson` refuses.
+    // `parseJson` is called only to reject deeply nested JSON, on which a later `JSON.stringify` would overflow the stack.
     parseJson(json);
-    return JSON.parse(json) as Fields;
+    return JSON.parse(json) as JsonFields;
   } catch {
     return undefined;
   }
@@ -303,9 +284,9 @@ function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
 }
 
 /**
- * Reads the first line, with its end. The socket is paused afterwards, and has the bytes that follow.
+ * Reads the first line from a socket, including its line ending. Afterwards the socket is paused, and the bytes after the line can still be read from it.
  *
- * @returns `undefined` if the socket ends before, or the line is longer than `bytesMax`.
+ * @returns `undefined` if the socket ends before the line does, or the line is longer than `bytesMax`.
  */
 function readLine(socket: Socket, bytesMax: number): Promise<string | undefined> {
   return new Promise((resolve) => {
@@ -317,12 +298,12 @@ function readLine(socket: Socket, bytesMax: number): Promise<string | undefined>
     const fail = (): void => finish(undefined);
     const onData = (chunk: Buffer): void => {
       received = Buffer.concat([received, chunk]);
-      const end = received.indexOf("\n") + 1;
-      if (end === 0 && received.length <= bytesMax) return;
-      if (end === 0 || end > bytesMax) return fail();
+      const lineEnd = received.indexOf("\n") + 1;
+      if (lineEnd === 0 && received.length <= bytesMax) return;
+      if (lineEnd === 0 || lineEnd > bytesMax) return fail();
       socket.pause();
-      if (end < received.length) socket.unshift(received.subarray(end));
-      finish(received.toString("utf8", 0, end));
+      if (lineEnd < received.length) socket.unshift(received.subarray(lineEnd));
+      finish(received.toString("utf8", 0, lineEnd));
     };
     socket.on("data", onData).once("end", fail).once("close", fail);
   });

@@ -3,18 +3,13 @@ import type { Clock, Instant } from "@quorate/base";
 
 /** How long a client may send nothing, and still count as alive. */
 const IDLE_TIMEOUT_MS = 60_000;
-/**
- * The idle timeout while messages wait for the client. It is longer, because the broker's pings wait behind
- * those messages.
- */
+/** The idle timeout for a client that has unread messages. It is longer than the normal timeout, because the broker's pings are queued behind those messages. */
 const BACKLOG_IDLE_TIMEOUT_MS = 10 * 60_000;
 
 /**
- * Decides whether the NATS proxy answers a ping of the broker on behalf of its client.
+ * Decides whether the NATS proxy answers a broker's ping on behalf of a client.
  *
- * The broker closes a connection after six seconds without a pong, and has one such setting for all clients.
- * A member needs that speed, so that the gateway of a frozen process gets no more requests. But an
- * application may be busy for longer, or may sit behind a slow link.
+ * The broker closes a connection after six seconds without a pong, and this setting applies to all clients. The cluster needs such a short timeout, so that a frozen gateway process soon stops getting requests. But an application may be busy for longer, or may sit behind a slow link.
  */
 export class StandInPongs {
   #lastReceivedAt: Instant;
@@ -28,10 +23,7 @@ export class StandInPongs {
     client.on("data", () => (this.#lastReceivedAt = clock.now()));
   }
 
-  /**
-   * True if the client has sent something within the idle timeout. Call it at each ping of the broker,
-   * because it also samples the client's backlog.
-   */
+  /** True if the client has sent something within the idle timeout. Call this at each ping of the broker, because the call also samples whether the client has unread messages. */
   isClientAlive(): boolean {
     const now = this.clock.now();
     if (this.client.writableLength > 0) this.#lastBacklogAt = now;

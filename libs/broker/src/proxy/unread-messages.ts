@@ -2,7 +2,7 @@ import type { Writable } from "node:stream";
 import type { Clock, Instant } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 
-type Client = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
+type ClientSocket = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
 
 interface Backlog {
   readonly bytes: number;
@@ -13,15 +13,12 @@ interface Backlog {
 /** A backlog up to this size isn't counted, because a connection takes that much memory anyway. */
 const UNCOUNTED_BYTES_MAX = 64 * 1024;
 
-/**
- * Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but
- * none for all together. So the NATS proxy reads the messages from the broker at once, and buffers them here.
- */
+/** Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but no limit for all clients together. So the NATS proxy reads messages from the broker without backpressure, and buffers them itself, within the limits of this class. */
 export class UnreadMessages {
-  /** The backlog of each client when it last grew. */
-  readonly #backlogs = new Map<Client, Backlog>();
-  readonly #receivers = new WeakMap<Client, (subject: string) => boolean>();
-  #bytes = 0;
+  /** The unread bytes of each slow client, as of the last write to that client. */
+  readonly #backlogs = new Map<ClientSocket, Backlog>();
+  readonly #inboxMatchersByClient = new WeakMap<ClientSocket, (subject: string) => boolean>();
+  #totalBacklogBytes = 0;
 
   /**
    * @param bytesMax The limit for the backlog of one client. While memory is short, it also limits all
@@ -34,65 +31,59 @@ export class UnreadMessages {
     private readonly limitReached: () => void,
   ) {}
 
-  /** @param receives True for the subjects on which the client gets its responses. */
-  register(client: Client, receives: (subject: string) => boolean): void {
-    this.#receivers.set(client, receives);
+  /** Registers a client. `isInboxSubject` returns true for the subjects on which the client gets its responses. */
+  register(client: ClientSocket, isInboxSubject: (subject: string) => boolean): void {
+    this.#inboxMatchersByClient.set(client, isInboxSubject);
   }
 
-  /** The backlog of the client that gets the responses on `subject`. */
+  /** Returns the number of unread bytes of the client that receives responses on `subject`. */
   bytesFor(subject: string): number {
     for (const client of this.#backlogs.keys())
-      if (this.#receivers.get(client)?.(subject) === true) return client.writableLength;
+      if (this.#inboxMatchersByClient.get(client)?.(subject) === true) return client.writableLength;
     return 0;
   }
 
-  /**
-   * Updates a client's backlog, and enforces the limits. Call it after each write to a client. It may
-   * disconnect this client or others.
-   */
-  recordWrite(client: Client): void {
+  /** Updates a client's backlog of unread bytes, and enforces the limits. Call this after each write to a client. The call may disconnect this client or other clients. */
+  recordWrite(client: ClientSocket): void {
     const addedBytes = this.#updateBacklog(client, client.writableLength);
     if (addedBytes < 0 && this.#backlogs.has(client))
       this.#backlogs.set(client, { bytes: client.writableLength, since: this.clock.now() });
     if (addedBytes <= 0) return;
     this.memory.recordAllocation(addedBytes);
     if (client.writableLength > this.bytesMax) this.#disconnect(client);
-    if (this.#bytes <= this.bytesMax || !this.memory.isUnderPressure) return;
-    for (const other of this.#backlogs.keys()) this.#updateBacklog(other, other.writableLength);
-    while (this.#bytes > this.bytesMax) this.#disconnect(this.#mostStalled());
+    if (this.#totalBacklogBytes <= this.bytesMax || !this.memory.isUnderPressure) return;
+    for (const otherClient of this.#backlogs.keys()) this.#updateBacklog(otherClient, otherClient.writableLength);
+    while (this.#totalBacklogBytes > this.bytesMax) this.#disconnect(this.#findMostStalledClient());
   }
 
   /** Drops the backlog of a client that has read everything, or has disconnected. */
-  forget(client: Client): void {
+  forget(client: ClientSocket): void {
     this.#updateBacklog(client, 0);
   }
 
-  /**
-   * Returns the client with the largest product of backlog and waiting time. By size alone, a healthy client
-   * that has just got a large response would be disconnected before many stalled ones.
-   */
-  #mostStalled(): Client {
+  /** Returns the client with the largest product of backlog size and waiting time. If only the size counted, a healthy client that has just got a large response would be disconnected before many stalled clients. */
+  #findMostStalledClient(): ClientSocket {
     const now = this.clock.now();
-    const weight = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);
+    const stallScore = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);
     return [...this.#backlogs].reduce((most, other) =>
-      weight(other[1]) > weight(most[1]) ? other : most,
+      stallScore(other[1]) > stallScore(most[1]) ? other : most,
     )[0];
   }
 
-  #disconnect(client: Client): void {
+  #disconnect(client: ClientSocket): void {
     this.forget(client);
     this.limitReached();
     client.destroy();
   }
 
-  /** @returns The bytes by which the backlog has grown. */
-  #updateBacklog(client: Client, backlog: number): number {
-    const bytes = backlog <= UNCOUNTED_BYTES_MAX || client.destroyed ? 0 : backlog;
+  /** Records a client's backlog, and returns the number of bytes by which the backlog has grown. */
+  #updateBacklog(client: ClientSocket, backlog: number): number {
+    const countedBytes = backlog <= UNCOUNTED_BYTES_MAX || client.destroyed ? 0 : backlog;
     const previous = this.#backlogs.get(client);
-    const addedBytes = bytes - (previous?.bytes ?? 0);
-    if (bytes === 0) this.#backlogs.delete(client);
-    else this.#backlogs.set(client, { bytes, since: previous?.since ?? this.clock.now() });
-    this.#bytes += addedBytes;
+    const addedBytes = countedBytes - (previous?.bytes ?? 0);
+    if (countedBytes === 0) this.#backlogs.delete(client);
+    else this.#backlogs.set(client, { bytes: countedBytes, since: previous?.since ?? this.clock.now() });
+    this.#totalBacklogBytes += addedBytes;
     return addedBytes;
   }
 }

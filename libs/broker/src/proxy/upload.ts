@@ -3,15 +3,11 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/**
- * Messages up to this size are read without waiting for a slot. A wait blocks the whole connection, with its
- * pings. The client library gives up a connection whose pings go unanswered for a second, so its messages of
- * up to 512 KiB must not wait.
- */
+/** Messages up to this size are read at once, without waiting for one of the limited slots for large requests. Waiting blocks the whole connection, including its pings. The client library drops a connection whose pings go unanswered for a second, so the library's messages, which have up to 512 KiB, must never wait. */
 const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
-  /** Set if the client shares the limits for incomplete requests. */
+  /** Tracks the partly received requests of all clients, to limit their memory and duration. `undefined` if no such limits apply. */
   readonly incomplete: IncompleteRequests | undefined;
   /** Limits how many large messages are read at once. Without it, no message waits. */
   readonly largeRequests?: LargeRequests | undefined;
@@ -19,21 +15,18 @@ export interface UploadLimits {
 
 export interface UploadDependencies extends UploadLimits {
   readonly pipe: Pick<NatsPipe, "hold" | "release">;
-  /** Called if a message is rejected. The rest of it is discarded. */
+  /** Called if a message is rejected. The rest of that message is discarded. */
   readonly onRefused: (why: "too-late" | "too-many") => void;
 }
 
-/**
- * Buffers the payloads that one client uploads, one after the other. The broker gets only complete messages,
- * because it has no memory limit for all clients together.
- */
+/** Buffers the message payloads that one client uploads, one message at a time. Only complete messages are passed to the broker, because the broker has no memory limit for all clients together. */
 export class Upload implements IncompleteRequest, LargeRequest {
   readonly host: string;
   /** Always true, because a message occupies a slot for large requests only while it is incomplete. */
   readonly isIncomplete = true;
   #chunks: Buffer[] = [];
-  #bytes = 0;
-  #isLarge = false;
+  #bufferedBytes = 0;
+  #usesLargeRequestSlot = false;
   #isWaiting = false;
   #isRefused = false;
 
@@ -49,14 +42,14 @@ export class Upload implements IncompleteRequest, LargeRequest {
     return this.#isWaiting;
   }
 
-  begin(bytes: number): void {
+  begin(payloadBytes: number): void {
     const { largeRequests, pipe } = this.dependencies;
     this.#isRefused = false;
-    if (largeRequests === undefined || bytes <= UNTHROTTLED_BYTES_MAX) return;
+    if (largeRequests === undefined || payloadBytes <= UNTHROTTLED_BYTES_MAX) return;
     this.#isWaiting = true;
-    this.#isLarge = true;
+    this.#usesLargeRequestSlot = true;
     pipe.hold();
-    largeRequests.enqueue(this, bytes, flowOfSender({ address: this.address }));
+    largeRequests.enqueue(this, payloadBytes, flowOfSender({ address: this.address }));
   }
 
   /**
@@ -66,14 +59,14 @@ export class Upload implements IncompleteRequest, LargeRequest {
   add(chunk: Buffer, isLast: boolean): Buffer | undefined {
     if (this.#isRefused) return undefined;
     if (isLast) {
-      const payload = this.#bytes === 0 ? chunk : Buffer.concat([...this.#chunks, chunk]);
+      const payload = this.#bufferedBytes === 0 ? chunk : Buffer.concat([...this.#chunks, chunk]);
       this.close();
       return payload;
     }
     this.#chunks.push(chunk);
     compactLastChunk(this.#chunks);
-    this.#bytes += chunk.length;
-    this.dependencies.incomplete?.track(this, this.#bytes);
+    this.#bufferedBytes += chunk.length;
+    this.dependencies.incomplete?.track(this, this.#bufferedBytes);
     return undefined;
   }
 
@@ -92,13 +85,13 @@ export class Upload implements IncompleteRequest, LargeRequest {
 
   /** Frees the memory and the slot of the current message. */
   close(): void {
-    if (this.#bytes > 0) {
+    if (this.#bufferedBytes > 0) {
       this.dependencies.incomplete?.release(this);
       this.#chunks = [];
-      this.#bytes = 0;
+      this.#bufferedBytes = 0;
     }
-    if (!this.#isLarge) return;
-    this.#isLarge = false;
+    if (!this.#usesLargeRequestSlot) return;
+    this.#usesLargeRequestSlot = false;
     this.dependencies.largeRequests?.release(this);
   }
 }

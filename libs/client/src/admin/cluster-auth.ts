@@ -52,17 +52,17 @@ const UNBOUNDED_RANGE_END = new Uint8Array([0]);
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
-  readonly #privacyError: PrivacyCheck;
-  readonly #keys: KeySpace;
+  readonly #findPrivacyError: PrivacyCheck;
+  readonly #keySpace: KeySpace;
 
   constructor(dependencies: {
     readonly send: SendAuth;
     readonly secrecy: PrivacyCheck;
     readonly keys?: KeySpace;
   }) {
-    this.#keys = dependencies.keys ?? KeySpace.whole;
+    this.#keySpace = dependencies.keys ?? KeySpace.whole;
     this.#send = dependencies.send;
-    this.#privacyError = dependencies.secrecy;
+    this.#findPrivacyError = dependencies.secrecy;
   }
 
   /**
@@ -70,12 +70,12 @@ export class ClusterAuth {
    * `root`.
    */
   async enable(options: CallOptions = {}): Promise<void> {
-    return this.#change("authenable", etcdserverpb.AuthEnableRequest, {}, options);
+    return this.#sendChange("authenable", etcdserverpb.AuthEnableRequest, {}, options);
   }
 
   /** Disables authentication, so that every request is allowed. Users and roles stay. */
   async disable(options: CallOptions = {}): Promise<void> {
-    return this.#change("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
+    return this.#sendChange("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
   }
 
   /**
@@ -83,7 +83,7 @@ export class ClusterAuth {
    * again.
    */
   async replaceTokenKey(options: CallOptions = {}): Promise<void> {
-    return this.#change("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
+    return this.#sendChange("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
   }
 
   async status(options: CallOptions = {}): Promise<AuthStatus> {
@@ -111,15 +111,12 @@ export class ClusterAuth {
     ]);
   }
 
-  /**
-   * Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has
-   * none. Only for root.
-   */
+  /** Returns the bcrypt hash of a user's password, so that the user can get the same password in another cluster. Returns `undefined` if the user has no password. Only root may call this. */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
     const request = { name: checkName("user", user), withHashedPassword: true };
     this.#requirePrivateTransport();
-    const bytes = etcdserverpb.AuthUserGetRequest.encode(request).finish();
-    return this.#send("userget", bytes, options, false, (payload) => {
+    const encodedRequest = etcdserverpb.AuthUserGetRequest.encode(request).finish();
+    return this.#send("userget", encodedRequest, options, false, (payload) => {
       const { AuthUserGetResponse } = etcdserverpb;
       const { hashedPassword } = decodeMessage("AuthUserGetResponse", AuthUserGetResponse, payload);
       return hashedPassword === "" ? undefined : Buffer.from(hashedPassword, "base64").toString();
@@ -127,8 +124,9 @@ export class ClusterAuth {
   }
 
   /**
-   * @param password At most 72 bytes, or the result of `passwordHashOf`. `undefined`: the user can only log
-   *   in by the name in a client certificate.
+   * Adds a user.
+   *
+   * @param password At most 72 bytes, or the result of `passwordHashOf`. With `undefined`, the user can only log in by the name in a client certificate.
    */
   async addUser(
     user: string,
@@ -136,31 +134,31 @@ export class ClusterAuth {
     options: CallOptions = {},
   ): Promise<void> {
     const name = checkName("user", user);
-    const secret = password === undefined ? { options: { noPassword: true } } : toPasswordFields(password);
+    const passwordFields = password === undefined ? { options: { noPassword: true } } : toPasswordFields(password);
     if (password !== undefined) this.#requirePrivateTransport();
-    return this.#change("useradd", etcdserverpb.AuthUserAddRequest, { name, ...secret }, options);
+    return this.#sendChange("useradd", etcdserverpb.AuthUserAddRequest, { name, ...passwordFields }, options);
   }
 
   async removeUser(user: string, options: CallOptions = {}): Promise<void> {
     const name = checkName("user", user);
-    return this.#change("userdelete", etcdserverpb.AuthUserDeleteRequest, { name }, options);
+    return this.#sendChange("userdelete", etcdserverpb.AuthUserDeleteRequest, { name }, options);
   }
 
   /** Changes a user's password, and invalidates the user's tokens. */
   async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
     const request = { name: checkName("user", user), password: checkPassword(password) };
     this.#requirePrivateTransport();
-    return this.#change("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
+    return this.#sendChange("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
   }
 
   async grantRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
     const request = { user: checkName("user", user), role: checkName("role", role) };
-    return this.#change("usergrantrole", etcdserverpb.AuthUserGrantRoleRequest, request, options);
+    return this.#sendChange("usergrantrole", etcdserverpb.AuthUserGrantRoleRequest, request, options);
   }
 
   async revokeRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
     const request = { name: checkName("user", user), role: checkName("role", role) };
-    return this.#change("userrevokerole", etcdserverpb.AuthUserRevokeRoleRequest, request, options);
+    return this.#sendChange("userrevokerole", etcdserverpb.AuthUserRevokeRoleRequest, request, options);
   }
 
   /** Returns the names of all roles. */
@@ -171,25 +169,25 @@ export class ClusterAuth {
     ]);
   }
 
-  /** Returns what a role allows. */
+  /** Returns the permissions of a role. */
   async permissionsOf(role: string, options: CallOptions = {}): Promise<KeyPermission[]> {
     const request = etcdserverpb.AuthRoleGetRequest.encode({ role: checkName("role", role) }).finish();
     return this.#send("roleget", request, options, false, (payload) =>
       decodeMessage("AuthRoleGetResponse", etcdserverpb.AuthRoleGetResponse, payload).perm.flatMap(
-        (permission) => toKeyPermission(this.#keys, permission) ?? [],
+        (permission) => toKeyPermission(this.#keySpace, permission) ?? [],
       ),
     );
   }
 
   async addRole(role: string, options: CallOptions = {}): Promise<void> {
     const name = checkName("role", role);
-    return this.#change("roleadd", etcdserverpb.AuthRoleAddRequest, { name }, options);
+    return this.#sendChange("roleadd", etcdserverpb.AuthRoleAddRequest, { name }, options);
   }
 
   /** Removes a role, also from all users who have it. */
   async removeRole(role: string, options: CallOptions = {}): Promise<void> {
     const request = { role: checkName("role", role) };
-    return this.#change("roledelete", etcdserverpb.AuthRoleDeleteRequest, request, options);
+    return this.#sendChange("roledelete", etcdserverpb.AuthRoleDeleteRequest, request, options);
   }
 
   /**
@@ -208,20 +206,20 @@ export class ClusterAuth {
       );
     const perm = {
       permType: PERMISSION_TYPES[access],
-      ...wireRange(this.#keys.range(toExplicitRange(range, "grant"))),
+      ...toWireRange(this.#keySpace.range(toExplicitRange(range, "grant"))),
     };
     const request = { name: checkName("role", role), perm };
-    return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
+    return this.#sendChange("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }
 
   /**
-   * Takes back a permission.
+   * Revokes a role's permission.
    *
-   * @param range The same as when it was granted.
+   * @param range The same range as when the permission was granted.
    */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
-    const request = { role: checkName("role", role), ...wireRange(this.#keys.range(toKeyRange(range))) };
-    return this.#change(
+    const request = { role: checkName("role", role), ...toWireRange(this.#keySpace.range(toKeyRange(range))) };
+    return this.#sendChange(
       "rolerevokepermission",
       etcdserverpb.AuthRoleRevokePermissionRequest,
       request,
@@ -230,24 +228,21 @@ export class ClusterAuth {
   }
 
   #requirePrivateTransport(): void {
-    const privacyError = this.#privacyError();
+    const privacyError = this.#findPrivacyError();
     if (privacyError !== undefined) throw privacyError;
   }
 
-  #change<Request>(
+  #sendChange<Request>(
     method: string,
-    type: MessageType<Request>,
+    requestType: MessageType<Request>,
     request: Request,
     options: CallOptions,
   ): Promise<void> {
-    return this.#send(method, type.encode(request).finish(), options, true, () => undefined);
+    return this.#send(method, requestType.encode(request).finish(), options, true, () => undefined);
   }
 }
 
-/**
- * Validates the name of a user or role. An empty name is rejected here, because the cluster's error for it is
- * the same as for a missing login.
- */
+/** Validates the name of a user or role. An empty name is rejected in the client, because the cluster's error for an empty name is the same as for a missing login. */
 function checkName(kind: "user" | "role", name: string): string {
   if (typeof name === "string" && name !== "") return name;
   throw invalidArgument(`The name of a ${kind} must be a text of at least one character`);
@@ -268,22 +263,19 @@ function checkPassword(password: string): string {
   throw invalidArgument(`The password must be a string, not ${describeValue(password)}`);
 }
 
-/**
- * Converts a range to etcd's wire format. There, "no upper bound" is a zero byte, and an empty end means a
- * single key.
- */
-function wireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
+/** Converts a key range to etcd's wire format. In that format, a range end of one zero byte means "no upper bound", and an empty range end means a single key. */
+function toWireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   if (end === undefined) return { key: start };
   return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED_RANGE_END : end };
 }
 
 function toKeyPermission(
-  keys: KeySpace,
+  keySpace: KeySpace,
   { permType, key, rangeEnd }: authpb.Permission.$Properties,
 ): KeyPermission | undefined {
   const access = ACCESS_KINDS.find((name) => PERMISSION_TYPES[name] === permType) ?? "read";
   const start = Uint8Array.from(key ?? EMPTY_BYTES);
   const isSingleKey = rangeEnd == null || rangeEnd.length === 0;
-  const range = keys.ownPart(isSingleKey ? { start } : { start, end: Uint8Array.from(rangeEnd) });
+  const range = keySpace.ownPart(isSingleKey ? { start } : { start, end: Uint8Array.from(rangeEnd) });
   return range && { access, range: withJson(range) };
 }

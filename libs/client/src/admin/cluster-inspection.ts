@@ -30,10 +30,7 @@ export type EventsOptions = OptionsOf<typeof EVENTS_OPTIONS>;
 const USAGE_CALL = new CallDeclaration("usage", { ...USAGE_OPTIONS, ...CALL_OPTIONS });
 const EVENTS_CALL = new CallDeclaration("events", { ...EVENTS_OPTIONS, ...CALL_OPTIONS });
 
-/**
- * Reports the cluster's health, the sources of its load, and which keys use its space. It ignores the
- * client's namespace.
- */
+/** Reports the cluster's health, the sources of its load, and which keys use its space. The reports ignore the client's namespace. */
 export class ClusterInspection {
   readonly #send: SendOnce;
 
@@ -41,12 +38,12 @@ export class ClusterInspection {
     this.#send = dependencies.ask;
   }
 
-  /** Returns members, alarms and the recent load. It also works after quorum loss. */
+  /** Returns the members, the alarms and the recent load. This call also works after quorum loss. */
   async overview(options: CallOptions = {}): Promise<Overview> {
     return this.#fetchReport("overview", OverviewRequest.encode({}).finish(), options);
   }
 
-  /** Returns the sizes of a prefix and of its parts. The user must be allowed to read all its keys. */
+  /** Returns how much space the keys of a prefix and of its sub-prefixes use. The user must be allowed to read all keys of the prefix. */
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
     const { from = "", ...callOptions } = USAGE_CALL.check(options);
     const request = { prefix: toBytes(prefix, "prefix"), from: toBytes(from, "key") };

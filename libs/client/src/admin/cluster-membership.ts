@@ -16,17 +16,14 @@ export interface MemberAddition extends MembershipChange {
   readonly member: Member;
 }
 
-const URLS = option<readonly string[]>(
+const URL_LIST_OPTION = option<readonly string[]>(
   "a list of URLs",
   (value) => Array.isArray(value) && value.every(STRING.accepts),
 );
 
 export const NEW_MEMBER_FIELDS = {
-  /**
-   * URLs like `http://HOST:PORT`, different from those of other members. They are only shown in lists:
-   * nothing connects to them.
-   */
-  peerUrls: required(URLS),
+  /** URLs like `http://HOST:PORT`, which must differ from the URLs of other members. The URLs are only shown in member lists: nothing connects to them. */
+  peerUrls: required(URL_LIST_OPTION),
   /**
    * Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has
    * caught up.
@@ -51,17 +48,14 @@ export const SITE_FIELDS = {
 /** The site whose standbys become the voters. */
 export type SiteChoice = OptionsOf<typeof SITE_FIELDS>;
 
-/**
- * Validates the argument of `add`. It also accepts the other fields of a `Member`, so that a caller can pass
- * one unchanged.
- */
-const NEW_MEMBER = new CallDeclaration("a new member", {
+/** Validates the argument of `add`. The other fields of a `Member` are accepted too, so that a caller can pass a `Member` object unchanged. */
+const NEW_MEMBER_DECLARATION = new CallDeclaration("a new member", {
   ...NEW_MEMBER_FIELDS,
   id: ID,
   name: STRING,
-  clientUrls: URLS,
+  clientUrls: URL_LIST_OPTION,
 });
-const SITE_CHOICE = new CallDeclaration("a site", SITE_FIELDS);
+const SITE_CHOICE_DECLARATION = new CallDeclaration("a site", SITE_FIELDS);
 
 /** A site switchover or failover that has started. It finishes by itself. */
 export interface SiteMove {
@@ -70,12 +64,9 @@ export interface SiteMove {
   readonly voters: readonly string[];
   /** Messages for the operator: what happens, and what may be lost. */
   readonly notes: readonly string[];
-  /** The id that the cluster has afterwards. A dry run gives the present one. */
+  /** The cluster id after the switchover or failover. A dry run reports the current id. */
   readonly clusterId: bigint;
-  /**
-   * The member whose data a failover continues with. Empty for a switch, and in a dry run while the cluster
-   * is available.
-   */
+  /** The member whose data a failover continues with. Empty for a switchover, and for a dry run while the cluster is available. */
   readonly source: string;
 }
 
@@ -87,10 +78,7 @@ export type SendOnce = <T>(
   decode: (payload: Uint8Array) => T,
 ) => Promise<T>;
 
-/**
- * Changes the members of the cluster and its leader. Changes aren't retried, and the cluster makes one at a
- * time.
- */
+/** Changes the cluster's members and its leader. Changes aren't retried, and the cluster makes only one change at a time. */
 export class ClusterMembership {
   readonly #send: SendOnce;
 
@@ -100,17 +88,17 @@ export class ClusterMembership {
 
   /** Adds a member. Start it afterwards with the returned id and an empty data directory. */
   async add(member: NewMember, options: CallOptions = {}): Promise<MemberAddition> {
-    const { peerUrls, isLearner = false } = NEW_MEMBER.check(member);
+    const { peerUrls, isLearner = false } = NEW_MEMBER_DECLARATION.check(member);
     const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
     const request = MemberAddRequest.encode({ peerURLs: [...peerUrls], isLearner }).finish();
     return this.#send({ service: "cluster", method: "memberadd" }, request, options, (payload) => {
       const response = decodeMessage("MemberAddResponse", MemberAddResponse, payload);
-      const [added] = memberList({ members: response.member ? [response.member] : [] });
-      return { ...toMembershipChange(response), member: added! };
+      const [addedMember] = memberList({ members: response.member ? [response.member] : [] });
+      return { ...toMembershipChange(response), member: addedMember! };
     });
   }
 
-  /** Removes a member for ever: its id can't be used again. If it runs, it stops. */
+  /** Removes a member permanently: its id can't be used again. If the member is running, it stops. */
   async remove(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
     const request = etcdserverpb.MemberRemoveRequest.encode({ ID: wireId(requireId(id)) }).finish();
     return this.#send({ service: "cluster", method: "memberremove" }, request, options, (payload) =>
@@ -142,24 +130,24 @@ export class ClusterMembership {
     );
   }
 
-  /** Transfers the leadership to a voter. Resolves when it leads. */
+  /** Transfers the leadership to a voter. Resolves when that voter is the leader. */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
     const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(requireId(id)) }).finish();
     return this.#send({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
   }
 
-  /** Moves all votes to a site of standbys, while both sites are up. Nothing is lost. */
+  /** Switches over to a standby site while both sites are up: the standby members become the voters. No write is lost. */
   async switchSite(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
-    return this.#moveVotes("siteswitch", choice, options);
+    return this.#sendSiteRequest("siteswitch", choice, options);
   }
 
   /** Fails over to a site of standbys after quorum loss. Writes that have not reached this site are lost. */
   async failOver(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
-    return this.#moveVotes("sitefailover", choice, options);
+    return this.#sendSiteRequest("sitefailover", choice, options);
   }
 
   /**
-   * Sets the witness, or moves it. The members first test the store, which takes some seconds with S3.
+   * Sets or moves the witness, which is an external store that breaks ties between two halves of the voters. The members first test the store, which takes some seconds with S3.
    *
    * @param address `s3://BUCKET/PREFIX` or `file:///DIRECTORY`, as the members reach it.
    */
@@ -174,8 +162,8 @@ export class ClusterMembership {
     return this.#send({ service: "cluster", method: "witnessremove" }, request, options, () => undefined);
   }
 
-  #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
-    SITE_CHOICE.check(choice);
+  #sendSiteRequest(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
+    SITE_CHOICE_DECLARATION.check(choice);
     const { SiteRequest, SiteResponse } = quorate.api.v1;
     const request = SiteRequest.encode({
       site: choice.site ?? "",

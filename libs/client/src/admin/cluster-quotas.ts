@@ -13,7 +13,7 @@ const { QuotaSetRequest, QuotaSetResponse, QuotaRemoveRequest, QuotaListRequest,
 /** The prefix or the user that a quota applies to. */
 export type QuotaOwner = { readonly prefix: Bytes } | { readonly user: string };
 
-/** The limits of a quota. Each is an integer from 1 to 2^50. An omitted one means no limit. */
+/** The limits of a quota. Each limit is an integer from 1 to 2^50. An omitted limit means no limit. */
 export interface QuotaLimits {
   /** For a prefix: the bytes of its keys and their current values. */
   readonly bytes?: number | undefined;
@@ -23,18 +23,15 @@ export interface QuotaLimits {
   readonly historyBytes?: number | undefined;
   /** The bytes of keys and values that may be written per second. */
   readonly writeRate?: number | undefined;
-  /** For a user: requests in a second. */
+  /** For a user: the number of requests per second. */
   readonly requestRate?: number | undefined;
-  /** For a user: leases that have not ended. */
+  /** For a user: the number of active leases. */
   readonly leases?: number | undefined;
   /** For a user: open watchers. */
   readonly watchers?: number | undefined;
 }
 
-/**
- * The current usage of a quota. A prefix has the first three fields, and a user has `leases`.
- * `inspection.overview` reports the usage of rates and watchers.
- */
+/** The current usage of a quota. The quota of a prefix has `bytes`, `keys` and `historyBytes`, and the quota of a user has `leases`. `inspection.overview` reports the usage of rates and watchers. */
 export interface QuotaUse {
   readonly bytes?: number;
   readonly keys?: number;
@@ -56,7 +53,7 @@ const LIMIT_NAMES = {
   prefix: ["bytes", "keys", "historyBytes", "writeRate"],
   user: ["writeRate", "requestRate", "leases", "watchers"],
 } as const satisfies Record<string, readonly (keyof QuotaLimits)[]>;
-const LIMIT_MAX = 2 ** 50;
+const QUOTA_LIMIT_MAX = 2 ** 50;
 
 /**
  * Manages the quotas of prefixes and users. In a namespace, prefixes are relative to the namespace, and the
@@ -64,23 +61,23 @@ const LIMIT_MAX = 2 ** 50;
  */
 export class ClusterQuotas {
   readonly #send: SendAuth;
-  readonly #keys: KeySpace;
+  readonly #keySpace: KeySpace;
 
   constructor(dependencies: { readonly send: SendAuth; readonly keys?: KeySpace }) {
-    this.#keys = dependencies.keys ?? KeySpace.whole;
+    this.#keySpace = dependencies.keys ?? KeySpace.whole;
     this.#send = dependencies.send;
   }
 
-  /** Sets a quota, in place of the one that the prefix or user had. Only for root. */
+  /** Sets the quota of a prefix or user, and replaces any earlier quota. Only root may call this. */
   async set(owner: QuotaOwner, limits: QuotaLimits, options: CallOptions = {}): Promise<Quota> {
-    const ownerFields = toOwnerFields(owner, this.#keys);
+    const ownerFields = toOwnerFields(owner, this.#keySpace);
     checkLimits("user" in ownerFields ? "user" : "prefix", limits);
     const definedLimits = Object.fromEntries(
       Object.entries(limits).filter(([, limit]) => limit !== undefined),
     );
     const request = QuotaSetRequest.encode({ ...ownerFields, limits: definedLimits }).finish();
     return this.#send("quotaset", request, options, true, (payload) =>
-      toQuota(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keys)!,
+      toQuota(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keySpace)!,
     );
   }
 
@@ -90,64 +87,60 @@ export class ClusterQuotas {
    * @throws {QuorateError} NOT_FOUND: there is no such quota.
    */
   async remove(owner: QuotaOwner, options: CallOptions = {}): Promise<void> {
-    const request = QuotaRemoveRequest.encode(toOwnerFields(owner, this.#keys)).finish();
+    const request = QuotaRemoveRequest.encode(toOwnerFields(owner, this.#keySpace)).finish();
     return this.#send("quotaremove", request, options, true, () => undefined);
   }
 
   /**
-   * Returns quotas with their use: prefixes in key order, then users. Other users than root get their own,
-   * and those of prefixes that they may read.
+   * Returns quotas with their usage: first the quotas of prefixes in key order, then those of users. A user other than root gets only their own quota, and the quotas of prefixes that they may read.
    *
-   * @param of Only the quota of this user, or those of this prefix and of the prefixes inside it.
+   * @param of Limits the result to the quota of this user, or to the quotas of this prefix and of the prefixes inside it.
    */
   async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
-    const ownerFields = of === undefined ? {} : toOwnerFields(of, this.#keys);
+    const ownerFields = of === undefined ? {} : toOwnerFields(of, this.#keySpace);
     const quotas: Quota[] = [];
-    let from: Uint8Array = EMPTY_BYTES;
+    let nextPageKey: Uint8Array = EMPTY_BYTES;
     do {
-      const request = QuotaListRequest.encode({ ...ownerFields, from }).finish();
-      from = await this.#send("quotalist", request, options, false, (payload) => {
+      const request = QuotaListRequest.encode({ ...ownerFields, from: nextPageKey }).finish();
+      nextPageKey = await this.#send("quotalist", request, options, false, (payload) => {
         const page = decodeMessage("QuotaListResponse", QuotaListResponse, payload);
         pushAll(
           quotas,
-          page.quotas.flatMap((quota) => toQuota(quota, this.#keys) ?? []),
+          page.quotas.flatMap((quota) => toQuota(quota, this.#keySpace) ?? []),
         );
         return copyBytes(page.next);
       });
-    } while (from.length > 0);
+    } while (nextPageKey.length > 0);
     return quotas;
   }
 }
 
 function toOwnerFields(
   owner: QuotaOwner,
-  keys: KeySpace,
+  keySpace: KeySpace,
 ): { readonly prefix: Uint8Array } | { readonly user: string } {
   const { prefix, user } = (owner ?? {}) as { readonly prefix?: Bytes; readonly user?: string };
   if (prefix === undefined && typeof user === "string" && user !== "") return { user };
-  const bytes =
+  const fullPrefix =
     prefix === undefined || user !== undefined
       ? EMPTY_BYTES
-      : concatBytes([keys.prefix, toBytes(prefix, "prefix")]);
-  if (bytes.length > 0) return { prefix: bytes };
+      : concatBytes([keySpace.prefix, toBytes(prefix, "prefix")]);
+  if (fullPrefix.length > 0) return { prefix: fullPrefix };
   throw invalidArgument(
     "A quota belongs to { prefix } or to { user }: give one of them, and not an empty one",
   );
 }
 
-/**
- * Validates names and values of limits. Otherwise a typo would silently omit a limit, and a fraction would be
- * sent as another number.
- */
+/** Validates the names and values of quota limits. Without this check, a misspelled name would silently omit a limit, and a fraction would be sent as a different number. */
 function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
-  const names: readonly string[] = LIMIT_NAMES[kind];
-  const entries = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
-  if (entries.length === 0)
-    throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
-  for (const [name, limit] of entries) {
-    if (!names.includes(name))
-      throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${names.join(", ")}`);
-    if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
+  const allowedNames: readonly string[] = LIMIT_NAMES[kind];
+  const definedLimits = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
+  if (definedLimits.length === 0)
+    throw invalidArgument(`A quota needs a limit. A ${kind} has: ${allowedNames.join(", ")}`);
+  for (const [name, limit] of definedLimits) {
+    if (!allowedNames.includes(name))
+      throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${allowedNames.join(", ")}`);
+    if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > QUOTA_LIMIT_MAX)
       throw invalidArgument(
         `The limit ${name} must be a whole number from 1 to 2^50, not ${describeValue(limit)}`,
       );
@@ -161,16 +154,16 @@ function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void 
  */
 function toQuota(
   { prefix, user, limits, use }: quorate.api.v1.Quota.$Properties,
-  keys: KeySpace,
+  keySpace: KeySpace,
 ): Quota | undefined {
-  const ownPrefix = user ? undefined : keys.ownKey(copyBytes(prefix ?? EMPTY_BYTES));
-  if (!user && ownPrefix === undefined) return undefined;
+  const relativePrefix = user ? undefined : keySpace.ownKey(copyBytes(prefix ?? EMPTY_BYTES));
+  if (!user && relativePrefix === undefined) return undefined;
   const usageNames = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
   const limitEntries = LIMIT_NAMES[user ? "user" : "prefix"].map(
     (name) => [name, saturatingNumber(limits?.[name] ?? 0)] as const,
   );
   return withJson({
-    prefix: ownPrefix,
+    prefix: relativePrefix,
     user: user || undefined,
     limits: Object.fromEntries(limitEntries.filter(([, limit]) => limit > 0)),
     use: Object.fromEntries(usageNames.map((name) => [name, saturatingNumber(use?.[name] ?? 0)])),

@@ -10,7 +10,7 @@ export interface BucketEntry<T> {
   /** The key, without the bucket's prefix. */
   readonly key: string;
   readonly value: T;
-  /** The revision of the put that wrote this value. `update` takes it. */
+  /** The revision of the put that wrote this value. Pass it to `update` for a compare-and-swap. */
   readonly revision: number;
   /** The revision of the put that created the key. */
   readonly createRevision: number;
@@ -25,15 +25,12 @@ export function toBucketEntry<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
   return withJson({ key, value, revision, createRevision, version, lease });
 }
 
-/**
- * A value of a bucket, or the payload of a job, doesn't fit the schema. The code is INVALID_ARGUMENT if it
- * was to be written, and FAILED_PRECONDITION if it was read.
- */
+/** A value of a bucket, or the payload of a job, doesn't fit the schema. The error code is INVALID_ARGUMENT if the value was being written, and FAILED_PRECONDITION if it was being read. */
 export class InvalidValueError extends QuorateError {
   constructor(
-    /** The key as the bucket's client knows it: with the bucket's prefix. */
+    /** The key of the invalid value, including the bucket's prefix. */
     readonly key: string,
-    /** The revision of the stored value, or 0 if it was to be written. */
+    /** The revision of the stored value, or 0 if the value was being written. */
     readonly revision: number,
     cause: unknown,
     /** The start of the message, which names the invalid value. Default: the value of the key. */
@@ -50,16 +47,13 @@ export class InvalidValueError extends QuorateError {
 }
 
 /**
- * Returns the JSON to store. It is a promise only if the schema is asynchronous.
+ * Returns the JSON to store. The result is a promise only if the schema is asynchronous.
  *
- * @param replaced The stored JSON that the value is a changed copy of.
+ * @param replacedJson For an update: the stored JSON that the new value replaces.
  */
-export type Encoder = (replaced?: string) => string | Promise<string>;
+export type Encoder = (replacedJson?: string) => string | Promise<string>;
 
-/**
- * Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the
- * call. The schema later checks that JSON, which is what a reader will get.
- */
+/** Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the call. The schema later checks the serialized JSON, because that is what a reader will get. */
 export function createEncoder(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
   const throwInvalid = (cause: unknown): never => {
     throw toError(cause);
@@ -72,9 +66,9 @@ export function createEncoder(schema: Schema, value: unknown, toError: (cause: u
     }
   };
   const json = wrapErrors(() => exactJson(value));
-  return (replaced) => {
-    const stored = wrapErrors(() => toStoredJson(schema, json, replaced));
-    return typeof stored === "string" ? stored : stored.catch(throwInvalid);
+  return (replacedJson) => {
+    const storedJson = wrapErrors(() => toStoredJson(schema, json, replacedJson));
+    return typeof storedJson === "string" ? storedJson : storedJson.catch(throwInvalid);
   };
 }
 
@@ -89,7 +83,7 @@ export class ValueCodec<S extends Schema> {
   /**
    * Snapshots the value, and returns a function that produces the JSON to store: see `toStoredJson`.
    *
-   * @throws {InvalidValueError} The returned function can throw it too.
+   * @throws {InvalidValueError} The value is invalid. The returned function can throw this error too.
    */
   encoder(key: string, value: unknown): Encoder {
     return createEncoder(

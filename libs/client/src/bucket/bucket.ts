@@ -32,7 +32,7 @@ import { BucketWatch } from "./bucket-watch";
 import { registerKeyPrefixes } from "./key-owners";
 import { checkSchema, type InputOf, type OutputOf, type Schema } from "./schema";
 
-/** The calls of a client that a bucket makes. */
+/** The methods of a client that a bucket uses. */
 export interface BucketClient {
   get(key: string, options?: ReadOptions & CallOptions): Promise<KeyValue | undefined>;
   put(key: string, value: string, options?: BucketPutOptions): Promise<PutResult>;
@@ -53,34 +53,31 @@ export type BucketPutOptions = CreateOptions & GuardOptions & CallOptions;
 export type BucketDeleteOptions = OptionsOf<typeof IF_REVISION_OPTIONS> & GuardOptions & CallOptions;
 
 export const INVALID_VALUE_OPTIONS = {
-  /**
-   * Called for each value that doesn't fit the schema, and the loop continues. Default: the loop ends with
-   * the error.
-   */
+  /** Called for each value that doesn't fit the schema, after which the iteration continues. By default the iteration ends with the error. */
   invalid: callback<(error: InvalidValueError) => void>(),
 };
 export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
 
-const GET = new CallDeclaration("bucket.get", { ...READ_OPTIONS, ...CALL_OPTIONS });
-const PUT = new CallDeclaration(
+const GET_CALL = new CallDeclaration("bucket.get", { ...READ_OPTIONS, ...CALL_OPTIONS });
+const PUT_CALL = new CallDeclaration(
   "a write to a bucket",
   { ...CREATE_OPTIONS, ...GUARD_OPTIONS, ...CALL_OPTIONS },
   WRITE_ADVICE,
 );
-const TOUCH = new CallDeclaration("bucket.touch", { ...GUARD_OPTIONS, ...CALL_OPTIONS });
-const DELETE = new CallDeclaration(
+const TOUCH_CALL = new CallDeclaration("bucket.touch", { ...GUARD_OPTIONS, ...CALL_OPTIONS });
+const DELETE_CALL = new CallDeclaration(
   "bucket.delete",
   { ...IF_REVISION_OPTIONS, ...GUARD_OPTIONS, ...CALL_OPTIONS },
   WRITE_ADVICE,
 );
 const { keysOnly: _keysOnly, ...BUCKET_LIST_OPTIONS } = LIST_OPTIONS;
-const LIST = new CallDeclaration(
+const LIST_CALL = new CallDeclaration(
   "bucket.list",
   { ...BUCKET_LIST_OPTIONS, ...INVALID_VALUE_OPTIONS, ...CALL_OPTIONS },
   LIST_ADVICE,
 );
 const { previous: _previous, ...BUCKET_WATCH_OPTIONS } = WATCH_OPTIONS;
-const WATCH = new CallDeclaration(
+const WATCH_CALL = new CallDeclaration(
   "bucket.watch",
   { ...BUCKET_WATCH_OPTIONS, ...INVALID_VALUE_OPTIONS },
   READ_ADVICE,
@@ -94,11 +91,9 @@ export interface BucketTransaction<S extends Schema> {
 }
 
 /**
- * Keys after a prefix whose values are JSON of one type. Made by `QuorateClient.bucket`.
+ * A typed collection of keys that share a prefix, and whose values are JSON of one schema. Made by `QuorateClient.bucket`.
  *
- * The schema checks each value when it is written and when it is read. Both reject with an
- * {@link InvalidValueError}, which names the key. What is stored is the schema's result: with its defaults,
- * and without the fields that it strips.
+ * The schema checks each value when it is written and when it is read. An invalid value causes an {@link InvalidValueError}, which names the key. The stored value is the schema's result: it has the schema's defaults, and lacks the fields that the schema strips.
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
@@ -107,7 +102,7 @@ export class Bucket<S extends Schema> {
   readonly #parentNamespace: KeyHome;
 
   /**
-   * @param client Sees the keys without the prefix.
+   * @param client A client whose keys are relative to the bucket's prefix.
    * @param outer The namespace of the client that has made the bucket.
    */
   constructor(prefix: Bytes, schema: S, client: BucketClient, outer: KeyHome) {
@@ -125,14 +120,14 @@ export class Bucket<S extends Schema> {
     key: string,
     options: ReadOptions & CallOptions = {},
   ): Promise<BucketEntry<OutputOf<S>> | undefined> {
-    const keyValue = await this.#client.get(key, GET.check(options));
+    const keyValue = await this.#client.get(key, GET_CALL.check(options));
     return keyValue === undefined ? undefined : this.#decodeEntry(keyValue);
   }
 
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT_CALL.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, checkedOptions, (text, ordered) => this.#client.put(key, text, ordered));
+    return this.#write(key, json, checkedOptions, (text, orderedOptions) => this.#client.put(key, text, orderedOptions));
   }
 
   /**
@@ -141,14 +136,13 @@ export class Bucket<S extends Schema> {
    * @throws {KeyConflictError} ALREADY_EXISTS
    */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT_CALL.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, checkedOptions, (text, ordered) => this.#client.create(key, text, ordered));
+    return this.#write(key, json, checkedOptions, (text, orderedOptions) => this.#client.create(key, text, orderedOptions));
   }
 
   /**
-   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields
-   * that the schema doesn't know are kept. So is the TTL, unless the options say otherwise.
+   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields that the schema doesn't know are kept. The key's TTL is kept too, unless the options say otherwise.
    *
    * @throws {KeyConflictError} ABORTED
    */
@@ -158,53 +152,53 @@ export class Bucket<S extends Schema> {
     revision: number,
     options: BucketPutOptions = {},
   ): Promise<PutResult> {
-    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT_CALL.check(options));
     const encode = this.#codec.encoder(key, value);
-    const read = this.#client.get(key, {
+    const storedValuePromise = this.#client.get(key, {
       signal: checkedOptions.signal,
       timeoutMs: checkedOptions.timeoutMs,
     });
-    const json = read.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
-    return this.#write(key, json, checkedOptions, (text, ordered) =>
-      this.#client.update(key, text, revision, ordered),
+    const json = storedValuePromise.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
+    return this.#write(key, json, checkedOptions, (text, orderedOptions) =>
+      this.#client.update(key, text, revision, orderedOptions),
     );
   }
 
   /** Lets a key expire `ttlSeconds` from now, as `QuorateClient.touch` does. */
   async touch(key: string, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
-    return this.#client.touch(key, ttlSeconds, this.#withAbsoluteGuard(TOUCH.check(options)));
+    return this.#client.touch(key, ttlSeconds, this.#withAbsoluteGuard(TOUCH_CALL.check(options)));
   }
 
   async delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
-    return this.#client.delete(key, this.#withAbsoluteGuard(DELETE.check(options)));
+    return this.#client.delete(key, this.#withAbsoluteGuard(DELETE_CALL.check(options)));
   }
 
-  /** Reads all keys, one, or a range of them, at one revision: `for await (const job of jobs.list())`. */
+  /** Reads all keys of the bucket, a single key, or a range of keys, all at the same revision: `for await (const job of jobs.list())`. */
   async *list(
     range: string | KeyRange = everyKey(),
     options: Omit<ListOptions, "keysOnly"> & InvalidValueOptions & CallOptions = {},
   ): AsyncGenerator<BucketEntry<OutputOf<S>>, undefined> {
-    const { invalid, ...listOptions } = LIST.check(options);
+    const { invalid: onInvalidValue, ...listOptions } = LIST_CALL.check(options);
     for await (const keyValue of this.#client.list(range, listOptions)) {
-      let entry: BucketEntry<OutputOf<S>>;
+      let bucketEntry: BucketEntry<OutputOf<S>>;
       try {
-        entry = await this.#decodeEntry(keyValue);
+        bucketEntry = await this.#decodeEntry(keyValue);
       } catch (error) {
-        if (!(error instanceof InvalidValueError) || invalid === undefined) throw error;
-        invalid(error);
+        if (!(error instanceof InvalidValueError) || onInvalidValue === undefined) throw error;
+        onInvalidValue(error);
         continue;
       }
-      yield entry;
+      yield bucketEntry;
     }
   }
 
-  /** Watches all keys, one, or a range of them, as `QuorateClient.watch` does. */
+  /** Watches all keys of the bucket, a single key, or a range of keys, as `QuorateClient.watch` does. */
   watch(
     range: string | KeyRange = everyKey(),
     options: Omit<WatchOptions, "previous"> & InvalidValueOptions = {},
   ): BucketWatch<S> {
-    const { invalid, ...watchOptions } = WATCH.check(options);
-    return new BucketWatch(this.#client.watch(range, watchOptions), this.#codec, invalid);
+    const { invalid: onInvalidValue, ...watchOptions } = WATCH_CALL.check(options);
+    return new BucketWatch(this.#client.watch(range, watchOptions), this.#codec, onInvalidValue);
   }
 
   /**
@@ -240,10 +234,7 @@ export class Bucket<S extends Schema> {
     };
   }
 
-  /**
-   * Performs a write. If its JSON is still being validated, later writes of the same key wait, so that they
-   * can't overtake it.
-   */
+  /** Performs a write. While an asynchronous schema is still validating the JSON, later writes of the same key wait, so that they can't overtake this write. */
   #write(
     key: string,
     json: string | Promise<string>,
@@ -252,10 +243,10 @@ export class Bucket<S extends Schema> {
   ): Promise<PutResult> {
     if (typeof json === "string") return write(json, options);
     json.catch(() => undefined); // avoids an unhandled rejection if the key is invalid
-    return this.#client.inOrder(key, options, async (ordered) => write(await json, ordered));
+    return this.#client.inOrder(key, options, async (orderedOptions) => write(await json, orderedOptions));
   }
 
-  /** Resolves the guard's key in the parent namespace, because it is not relative to the bucket's prefix. */
+  /** Makes the key of the `guard` option absolute. That key is relative to the parent namespace, not to the bucket's prefix. */
   #withAbsoluteGuard<Options extends GuardOptions>(options: Options): Options {
     const guard = absoluteGuard(options.guard, this.#parentNamespace.keys);
     return guard === undefined ? options : { ...options, guard };

@@ -19,29 +19,29 @@ export const { rawJSON, isRawJSON } = JSON as JSON & {
 };
 
 /**
- * Like `JSON.stringify`. A field that is `undefined` is left out.
+ * Like `JSON.stringify`, but throws instead of losing data. A field that is `undefined` is left out.
  *
- * @throws {TypeError} Names the path of a part that JSON can't hold.
+ * @throws {TypeError} JSON can't represent a part of the value. The message gives the path of that part.
  */
 export function exactJson(value: unknown): string {
-  const parents = new Map<unknown, readonly [holder: object, name: string]>();
-  const pathOf = (holder: object, name: string): string => {
-    const parent = parents.get(holder);
+  const parentsByObject = new Map<unknown, readonly [holder: object, name: string]>();
+  const pathOf = (container: object, name: string): string => {
+    const parent = parentsByObject.get(container);
     if (parent === undefined) return "";
     const parentPath = pathOf(...parent);
-    return Array.isArray(holder) ? `${parentPath}[${name}]` : `${parentPath}${parentPath && "."}${name}`;
+    return Array.isArray(container) ? `${parentPath}[${name}]` : `${parentPath}${parentPath && "."}${name}`;
   };
   return JSON.stringify(value, function (this: Fields, name: string, converted: unknown): unknown {
-    const isField = parents.has(this) && !Array.isArray(this);
-    const loss = converted === undefined && isField ? undefined : describeLoss(this[name], converted);
-    if (loss !== undefined) throw new TypeError(`${pathOf(this, name) || "it"} is ${loss}`);
-    if (typeof converted === "object") parents.set(converted, [this, name]);
+    const isField = parentsByObject.has(this) && !Array.isArray(this);
+    const lossDescription = converted === undefined && isField ? undefined : describeLoss(this[name], converted);
+    if (lossDescription !== undefined) throw new TypeError(`${pathOf(this, name) || "it"} is ${lossDescription}`);
+    if (typeof converted === "object") parentsByObject.set(converted, [this, name]);
     return converted;
   });
 }
 
 /**
- * Describes what JSON would lose of a value. Returns `undefined` if it loses nothing.
+ * Describes why JSON can't represent a value. Returns `undefined` if JSON can represent it.
  *
  * @param converted The result of the value's `toJSON`, if it has one.
  */
@@ -61,7 +61,7 @@ function describeLoss(original: unknown, converted: unknown): string | undefined
   );
 }
 
-/** True for an object literal, also of another realm. */
+/** True for a plain object (an object literal), even if it comes from another JavaScript realm. */
 export function isPlainObject(value: unknown): value is Fields {
   if (!isRecord(value) || isRawJSON(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -73,9 +73,7 @@ export function mayHaveLongIntegers(json: string): boolean {
   return /\d{16}/.test(json);
 }
 
-/**
- * Like `JSON.parse`. An integer that a number would round is replaced by what `replace` makes of its digits.
- */
+/** Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `replace` gets its digits, and returns the value to use. */
 export function parseExactly(json: string, replace: (digits: string, name: string) => unknown): unknown {
   return JSON.parse(json, (name: string, value: unknown, { source = "" }: { source?: string } = {}) =>
     /^-?\d{16,}$/.test(source) && String(value) !== source ? replace(source, name) : value,

@@ -2,19 +2,13 @@ import { binaryString, utf8 } from "@quorate/base";
 import { invalidArgument } from "../errors";
 import type { KeyHome } from "../transact/transaction-scope";
 
-type OwnerKind = "bucket" | "queue";
+type PrefixOwnerKind = "bucket" | "queue";
 
-/**
- * How many buckets, and how many queues, are remembered per connection. An application may create one for
- * each of its users, so the oldest are evicted.
- */
-const OWNERS_MAX = 1000;
+/** The maximum number of buckets, and of queues, whose key prefixes are remembered per connection. An application may create a bucket for each of its users, so the oldest entries are evicted. */
+const REMEMBERED_PREFIX_OWNERS_MAX = 1000;
 
-/**
- * For each connection, its buckets and queues by their full names, with the prefixes of their keys. All are
- * binary strings.
- */
-const OWNERS = new WeakMap<object, Record<OwnerKind, Map<string, readonly string[]>>>();
+/** For each connection, the key prefixes of its buckets and queues, by their full names. Names and prefixes are binary strings, with one character per byte. */
+const PREFIX_OWNERS_BY_CONNECTION = new WeakMap<object, Record<PrefixOwnerKind, Map<string, readonly string[]>>>();
 
 /**
  * Registers the key prefixes that a bucket or a queue uses, to detect overlaps.
@@ -24,28 +18,28 @@ const OWNERS = new WeakMap<object, Record<OwnerKind, Map<string, readonly string
  */
 export function registerKeyPrefixes(
   { root, keys }: KeyHome,
-  kind: OwnerKind,
+  kind: PrefixOwnerKind,
   name: string,
   prefixes: readonly string[],
 ): void {
-  const owners = OWNERS.getOrInsertComputed(root, () => ({ bucket: new Map(), queue: new Map() }));
+  const owners = PREFIX_OWNERS_BY_CONNECTION.getOrInsertComputed(root, () => ({ bucket: new Map(), queue: new Map() }));
   const toAbsolute = (text: string): string => binaryString(keys.prefix) + binaryString(utf8(text));
-  const sameKind = owners[kind];
+  const ownersOfSameKind = owners[kind];
   const fullName = toAbsolute(name);
-  if (sameKind.has(fullName)) return;
+  if (ownersOfSameKind.has(fullName)) return;
   const newPrefixes = prefixes.map(toAbsolute);
   const otherKind = kind === "bucket" ? "queue" : "bucket";
-  for (const [other, otherPrefixes] of owners[otherKind]) {
-    if (!other.startsWith(fullName) && !fullName.startsWith(other)) continue;
-    const overlaps = otherPrefixes.some((old) =>
-      newPrefixes.some((added) => old.startsWith(added) || added.startsWith(old)),
+  for (const [otherFullName, otherPrefixes] of owners[otherKind]) {
+    if (!otherFullName.startsWith(fullName) && !fullName.startsWith(otherFullName)) continue;
+    const overlaps = otherPrefixes.some((existingPrefix) =>
+      newPrefixes.some((newPrefix) => existingPrefix.startsWith(newPrefix) || newPrefix.startsWith(existingPrefix)),
     );
     if (!overlaps) continue;
-    const otherName = Buffer.from(other, "latin1").toString();
+    const otherName = Buffer.from(otherFullName, "latin1").toString();
     throw invalidArgument(
       `The ${kind} "${name}" would share keys with the ${otherKind} "${otherName}", so jobs would count as entries. Give one of them another name`,
     );
   }
-  sameKind.set(fullName, newPrefixes);
-  if (sameKind.size > OWNERS_MAX) sameKind.delete(sameKind.keys().next().value!);
+  ownersOfSameKind.set(fullName, newPrefixes);
+  if (ownersOfSameKind.size > REMEMBERED_PREFIX_OWNERS_MAX) ownersOfSameKind.delete(ownersOfSameKind.keys().next().value!);
 }

@@ -20,7 +20,7 @@ interface StandardIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Anything that checks a value and returns it, or throws. */
+/** A schema with a `parse` method, which checks a value and returns it, or throws. */
 export interface ParseSchema<Output = unknown> {
   parse(value: unknown): Output;
 }
@@ -45,7 +45,11 @@ export function isSchema(value: unknown): value is Schema {
   return typeof parse === "function" || typeof standard?.validate === "function";
 }
 
-/** @throws {QuorateError} INVALID_ARGUMENT: it isn't a schema, so every value would be refused. */
+/**
+ * Checks that the argument is a schema. Otherwise every value would be refused later.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
+ */
 export function checkSchema(schema: Schema): void {
   if (!isSchema(schema))
     throw invalidArgument("A bucket needs a schema: an object with a parse function, or a Standard Schema");

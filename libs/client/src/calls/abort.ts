@@ -1,17 +1,14 @@
 import type { Clock } from "@quorate/base";
 import { cancelledError, QuorateError } from "../errors";
 
-/**
- * A signal that aborts when the first of several signals does, with the same reason. Unlike with
- * `AbortSignal.any`, garbage collection can't disconnect it early. Disposing of it removes its listeners.
- */
+/** A signal that aborts when the first of several signals does, with the same reason. Unlike a signal from `AbortSignal.any`, it can't be disconnected early by garbage collection. Disposing of it removes its listeners. */
 export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
   readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
 
   constructor(private readonly signals: readonly AbortSignal[]) {
-    const aborted = signals.find((signal) => signal.aborted);
-    if (aborted !== undefined) this.#controller.abort(aborted.reason);
+    const abortedSignal = signals.find((signal) => signal.aborted);
+    if (abortedSignal !== undefined) this.#controller.abort(abortedSignal.reason);
     else for (const signal of signals) signal.addEventListener("abort", this.#abort, { once: true });
   }
 
@@ -44,8 +41,7 @@ export interface DeadlineOptions {
 }
 
 /**
- * Gives `work`, which consists of several calls, one deadline: its signal is aborted then, or together with
- * the caller's.
+ * Runs `work`, which may consist of several calls, under one deadline. The signal that `work` gets is aborted at the deadline, or when the caller's signal is aborted.
  *
  * @throws {QuorateError} DEADLINE_EXCEEDED in place of CANCELLED if the deadline was the reason.
  */
@@ -55,16 +51,16 @@ export async function withDeadline<T>(
   work: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
   if (timeoutMs === undefined) return work(signal);
-  const deadline = new AbortController();
-  using combined = new CombinedSignal(signal === undefined ? [deadline.signal] : [signal, deadline.signal]);
+  const deadlineController = new AbortController();
+  using combinedSignal = new CombinedSignal(signal === undefined ? [deadlineController.signal] : [signal, deadlineController.signal]);
   const message = "context deadline exceeded";
   const timer = clock.setTimer(timeoutMs, () => {
-    deadline.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
+    deadlineController.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
   });
   try {
-    return await work(combined.signal);
+    return await work(combinedSignal.signal);
   } catch (error) {
-    const hasTimedOut = combined.signal.reason === deadline.signal.reason && deadline.signal.aborted;
+    const hasTimedOut = combinedSignal.signal.reason === deadlineController.signal.reason && deadlineController.signal.aborted;
     if (!hasTimedOut || !(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     throw new QuorateError("DEADLINE_EXCEEDED", message, error.outcome, { cause: error });
   } finally {

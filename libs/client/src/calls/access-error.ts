@@ -36,7 +36,7 @@ export function accessReasonOf(failure: Failure | undefined): AccessErrorReason 
   return failure && ACCESS_REASONS[failure];
 }
 
-/** Returns whether a new login may help. Then the refused call had no effect. */
+/** Returns whether a call was refused for a missing or invalid token, so that a new login may help. Such a call had no effect. */
 export function needsLogin(error: QuorateError): boolean {
   return error instanceof AccessError && (error.reason === "invalid-token" || error.reason === "user-needed");
 }
@@ -60,10 +60,10 @@ export function callError(
   const failure = identifyFailure(name, message);
   const options = { failure, ...(cause !== undefined && { cause }) };
   if (outcome === "definite") {
-    const overQuota = code === "RESOURCE_EXHAUSTED" ? toQuotaError(report) : undefined;
-    if (overQuota !== undefined) return overQuota;
-    const access = accessReasonOf(failure);
-    if (access !== undefined) return new AccessError(access, code, message, options);
+    const quotaError = code === "RESOURCE_EXHAUSTED" ? toQuotaError(report) : undefined;
+    if (quotaError !== undefined) return quotaError;
+    const accessReason = accessReasonOf(failure);
+    if (accessReason !== undefined) return new AccessError(accessReason, code, message, options);
   }
   return new QuorateError(code, message, outcome, options);
 }

@@ -17,35 +17,28 @@ import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-fai
 import type { WriteSequencer } from "./write-sequencer";
 import type { OrderedWrite } from "./write-order";
 
-/** The most encoded bytes in one batch. A larger call is sent alone, and the transport splits it. */
+/** The maximum size of a batch, in encoded bytes. A larger call is sent alone, and the transport splits it into several messages. */
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
 
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /**
-   * What the call waits for on the server. A batch's response waits for its slowest call, so only calls with
-   * the same value share a batch, and a slow call is sent alone.
-   */
+  /** What the call must wait for on the server. A batch is answered only when its slowest call is done. So only calls that wait for the same thing share a batch, and a slow call is sent alone. */
   readonly waitsFor: WaitsFor;
   /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
-  /** The call's position in the order of writes to its keys. Set only for writes. */
+  /** The call's position among the pending writes to the same keys. Set only for writes. */
   readonly orderedWrite?: OrderedWrite | undefined;
 }
 
-/** The most bytes of framing that a batch adds to each request. */
-const ENVELOPE_BYTES = 16;
-/** The bytes that a trace context adds to a request in a batch. */
+/** The maximum number of framing bytes that a batch adds to each request. */
+const FRAMING_BYTES_PER_CALL = 16;
+/** The bytes that a trace context adds to a request in a batch: 55 for the W3C `traceparent` text, and 2 for framing. */
 const TRACE_BYTES = 57;
 
-/**
- * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the
- * broker and the gateway about as much as a call does. A batch doesn't wait for the responses to earlier
- * batches.
- */
+/** Batches the calls of one event loop turn into as few messages as the limits allow. Batching pays off because a message costs the broker and the gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches. */
 export class CallBatcher {
   #queue: QueuedCall[] = [];
 
@@ -53,7 +46,7 @@ export class CallBatcher {
     private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
-    /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
+    /** Called with one successful response of each batch. The response's header has the cluster id and the store's revision. */
     private readonly onResponse: (response: Uint8Array) => void,
     private readonly sequencer: WriteSequencer,
     /** The login state. `undefined` if the client has no credentials. */
@@ -69,38 +62,38 @@ export class CallBatcher {
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
-    for (const { orderedWrite: place } of queue) place?.markDequeued();
-    for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(group);
+    for (const { orderedWrite } of queue) orderedWrite?.markDequeued();
+    for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendInBatches(group);
   };
 
-  #sendAll(queue: readonly QueuedCall[]): void {
+  #sendInBatches(queue: readonly QueuedCall[]): void {
     let batch: QueuedCall[] = [];
-    let bytes = 0;
+    let batchBytes = 0;
     for (const queued of queue) {
       if (queued.call.isDone) continue; // aborted before it was sent
       if (queued.waitsFor === "itself") {
-        this.#send([queued]);
+        this.#sendBatch([queued]);
         continue;
       }
-      const size =
-        queued.request.bytes.length + ENVELOPE_BYTES + (queued.trace === undefined ? 0 : TRACE_BYTES);
-      const isFull = batch.length >= BATCH_CALLS_MAX || bytes + size > BATCH_BYTES_MAX;
+      const callBytes =
+        queued.request.bytes.length + FRAMING_BYTES_PER_CALL + (queued.trace === undefined ? 0 : TRACE_BYTES);
+      const isFull = batch.length >= BATCH_CALLS_MAX || batchBytes + callBytes > BATCH_BYTES_MAX;
       if (isFull && batch.length > 0) {
-        this.#send(batch);
+        this.#sendBatch(batch);
         batch = [];
-        bytes = 0;
+        batchBytes = 0;
       }
       if (queued.orderedWrite?.joinMessage(batch) === false) {
         queued.call.requeue();
         continue;
       }
       batch.push(queued);
-      bytes += size;
+      batchBytes += callBytes;
     }
-    if (batch.length > 0) this.#send(batch);
+    if (batch.length > 0) this.#sendBatch(batch);
   }
 
-  #send(batch: readonly QueuedCall[]): void {
+  #sendBatch(batch: readonly QueuedCall[]): void {
     const sharedTraceparent = commonTraceparent(batch);
     const payload = encodeBatchRequest(
       batch.map(({ request, trace }) =>
@@ -109,12 +102,12 @@ export class CallBatcher {
           : { kind: request.kind, bytes: request.bytes, traceparent: trace?.traceparent },
       ),
     );
-    // Each call has a deadline of its own, so the message needs the latest of them.
+    // Each call has its own deadline, so the message's timeout must cover the latest deadline.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS_SESSION;
     const isWrite = batch.some(({ call }) => call.writes);
     const sequenceHeader = isWrite
-      ? this.sequencer.nextHeader(batch.some(({ orderedWrite: place }) => place?.hasEarlier))
+      ? this.sequencer.nextHeader(batch.some(({ orderedWrite }) => orderedWrite?.hasEarlier))
       : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = requestHeaders(session, batch[0]!.headers, sharedTraceparent);
@@ -135,12 +128,12 @@ export class CallBatcher {
       return;
     }
     const responses = tryDecode(decodeBatchResponse, result.payload) ?? [];
-    const last = responses.findLast((response) => response.ok);
-    if (last !== undefined) this.onResponse(last.bytes);
+    const lastSuccessfulResponse = responses.findLast((response) => response.ok);
+    if (lastSuccessfulResponse !== undefined) this.onResponse(lastSuccessfulResponse.bytes);
     for (let index = batch.length - 1; index > 0; index -= 1) {
-      const { orderedWrite: place } = batch[index]!;
-      if (place?.hasEarlier === true && (place.isSuperseded || mayHaveHadEffect(responses[index])))
-        place.supersedePredecessors();
+      const { orderedWrite } = batch[index]!;
+      if (orderedWrite?.hasEarlier === true && (orderedWrite.isSuperseded || mayHaveHadEffect(responses[index])))
+        orderedWrite.supersedePredecessors();
     }
     batch.forEach(({ call }, index) => call.settle(batchItemResult(responses[index])));
   }
@@ -148,10 +141,10 @@ export class CallBatcher {
 
 /** Returns the trace context for the header of a message, if all its calls are in one trace. */
 function commonTraceparent(batch: readonly QueuedCall[]): string | undefined {
-  const first = batch[0]!.trace?.traceparent;
-  if (first === undefined) return undefined;
-  const id = traceIdOf(first);
-  return batch.every(({ trace }) => trace?.traceparent.includes(id)) ? first : undefined;
+  const firstTraceparent = batch[0]!.trace?.traceparent;
+  if (firstTraceparent === undefined) return undefined;
+  const traceId = traceIdOf(firstTraceparent);
+  return batch.every(({ trace }) => trace?.traceparent.includes(traceId)) ? firstTraceparent : undefined;
 }
 
 function mayHaveHadEffect(response: BatchCallResult | undefined): boolean {

@@ -33,9 +33,9 @@ export interface CallSenderOptions {
   readonly subjects: PublicSubjects;
   /** The timeout of calls that have none of their own, in milliseconds. */
   readonly timeoutMs: number;
-  /** The most calls that may be pending. Further calls are rejected. */
+  /** The maximum number of pending calls. Further calls are rejected. */
   readonly pendingCallsMax: number;
-  /** The header with the name of the client. */
+  /** The header that tells the cluster the client's name. */
   readonly named?: Headers | undefined;
 }
 
@@ -47,7 +47,7 @@ export interface CallSenderDependencies {
   readonly login?: RequestLogin | undefined;
   readonly spans: ClientSpans;
   readonly policy: CallPolicy;
-  /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
+  /** Called with one successful response of each batch. The response's header has the cluster id and the store's revision. */
   readonly onResponse: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
   /** Returns a promise that a new write must wait for before it is sent, or `undefined` if there is none. */
@@ -58,12 +58,9 @@ export interface CallSenderDependencies {
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
   readonly hasNoResponseHeader?: boolean;
-  /**
-   * An urgent call doesn't queue behind the application's calls, because locks depend on it. If no
-   * concurrency limiter (`Lane`) applies to it, `pendingCallsMax` doesn't either.
-   */
+  /** An urgent call doesn't queue behind the application's calls, because locks depend on such calls. If no concurrency limiter applies to an urgent call, the call is also exempt from `pendingCallsMax`. */
   readonly isUrgent?: boolean;
-  /** Returns the keys that the call may write. It is sent after the earlier writes of these keys. */
+  /** Returns the keys that the call may write. The call is sent after all earlier writes of these keys. */
   readonly writtenKeys?: () => readonly WrittenKeys[];
 }
 
@@ -73,14 +70,11 @@ interface Transmission {
   readonly transmit: (call: PendingCall<unknown>, orderedWrite: OrderedWrite | undefined) => void;
 }
 
-const WAITED_FOR_EARLIER_WRITE = "it has waited for an earlier write of the same key";
+const WAITED_FOR_EARLIER_WRITE_MESSAGE = "it has waited for an earlier write of the same key";
 const SUPERSEDED_MESSAGE =
   "the write was refused at first, and a later write of the same key may have taken effect since";
 
-/**
- * Sends calls when the call policy allows it: alone, or in one batch with the other calls of this event loop
- * turn.
- */
+/** Sends calls when the client's concurrency limits and write ordering allow it. A call is sent alone, or in one batch with the other calls of the same event loop turn. */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
@@ -90,27 +84,24 @@ export class CallSender {
   /** Caches the operation name for each subject that was called. */
   readonly #operationsBySubject = new Map<string, string>();
   readonly #requireLeaderHeaders: Headers;
-  #pendingCount = 0;
+  #pendingCallCount = 0;
 
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    const { transport, scheduler, onResponse: responded, login } = dependencies;
+    const { transport, scheduler, onResponse, login } = dependencies;
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
       scheduler,
-      responded,
+      onResponse,
       this.#sequencer,
       login,
     );
     this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
-  /**
-   * Runs a write of several steps, and reserves its position in the write order now. `write` must pass the
-   * options that it receives to each step.
-   */
+  /** Runs a write that consists of several calls. The write's position among the writes to the same keys is reserved now, so that later writes can't overtake it. `write` must pass the options that it receives to each of its calls. */
   async inOrder<T, Options extends object>(
     keys: WrittenKeys,
     options: Options & OrderOptions,
@@ -132,44 +123,44 @@ export class CallSender {
     options: CallOptions,
   ): Promise<T> {
     const operation = batchOperation(request.kind);
-    const trace = this.#dependencies.spans.startCall(operation, request);
+    const span = this.#dependencies.spans.startCall(operation, request);
     const { waitsFor } = call;
-    const headers = this.#headersOf(call);
-    return this.#startInSpan(trace, call, options, {
+    const headers = this.#headersForCall(call);
+    return this.#startInSpan(span, call, options, {
       bytes: request.bytes.length,
-      transmit: (pending, orderedWrite) =>
-        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, orderedWrite }),
+      transmit: (pendingCall, orderedWrite) =>
+        this.#batcher.add({ call: pendingCall, request, waitsFor, headers, trace: span, orderedWrite }),
     });
   }
 
   /** Sends a call in a message of its own. */
   sendAlone<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
     const operation = this.#operationForSubject(subject);
-    const trace = this.#dependencies.spans.startCall(operation);
-    // Not all responses of Quorate's own operations start with a header that has a revision.
+    const span = this.#dependencies.spans.startCall(operation);
+    // Tracing reads the revision from the response header. Some responses of Quorate's own (non-etcd) operations have no such header.
     const tracedCall: Call<T> =
-      trace === undefined ? call : { ...call, hasNoResponseHeader: operation.startsWith("quorate.") };
-    const transmit = (pending: PendingCall<unknown>): void => {
+      span === undefined ? call : { ...call, hasNoResponseHeader: operation.startsWith("quorate.") };
+    const transmit = (pendingCall: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS_SESSION;
       const sequenceHeader = call.writes ? this.#sequencer.nextHeader(false) : undefined;
-      pending.markSent(session, sequenceHeader);
-      const headers = requestHeaders(session, this.#headersOf(call), trace?.traceparent);
+      pendingCall.markSent(session, sequenceHeader);
+      const headers = requestHeaders(session, this.#headersForCall(call), span?.traceparent);
       const message: AttemptRequest = {
         subject,
         payload: request,
-        timeoutMs: pending.remainingMs,
+        timeoutMs: pendingCall.remainingMs,
         headers,
         isWrite: call.writes,
         sequenceHeader,
       };
-      sendAttempt(transport, message, (result) => pending.settle(result));
+      sendAttempt(transport, message, (result) => pendingCall.settle(result));
     };
-    return this.#startInSpan(trace, tracedCall, options, { bytes: request.length, transmit });
+    return this.#startInSpan(span, tracedCall, options, { bytes: request.length, transmit });
   }
 
-  #headersOf(kind: CallKind): Headers | undefined {
-    return this.#dependencies.policy.waitsForLeaderInClient(kind)
+  #headersForCall(callKind: CallKind): Headers | undefined {
+    return this.#dependencies.policy.waitsForLeaderInClient(callKind)
       ? this.#requireLeaderHeaders
       : this.#options.named;
   }
@@ -191,11 +182,11 @@ export class CallSender {
     transmission: Transmission,
   ): Promise<T> {
     return span?.isRecording === true
-      ? this.#startRecorded(span, call, options, transmission)
+      ? this.#startWithTracing(span, call, options, transmission)
       : this.#start(call, options, transmission);
   }
 
-  #startRecorded<T>(
+  #startWithTracing<T>(
     span: ClientSpan,
     call: Call<T>,
     options: CallOptions,
@@ -214,51 +205,51 @@ export class CallSender {
   }
 
   #start<T>(
-    kind: Call<T>,
+    callDescription: Call<T>,
     options: CallOptions & StepOptions & OrderOptions,
     transmission: Transmission,
   ): Promise<T> {
-    const { writes, decode, waitsFor, needsLeader, isUrgent = false } = kind;
+    const { writes, decode, waitsFor, needsLeader, isUrgent = false } = callDescription;
     const { signal, onHeader, timeoutMs = this.#options.timeoutMs, [LOST_AFTER_MS]: lostAfterMs } = options;
-    if (this.#pendingCount >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
-      const message = `too many calls at once: ${this.#pendingCount} have not been answered yet`;
+    if (this.#pendingCallCount >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
+      const message = `too many calls at once: ${this.#pendingCallCount} have not been answered yet`;
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
     }
-    this.#pendingCount += 1;
+    this.#pendingCallCount += 1;
     const ownOrderedWrite =
       options[ORDERED_WRITE] === undefined
-        ? this.#enterWriteOrder(kind, lostAfterMs !== undefined)
+        ? this.#enterWriteOrder(callDescription, lostAfterMs !== undefined)
         : undefined;
-    // A step of a multi-step write may be a read, which needs no position in the write order.
+    // A multi-step write may include reads, which need no position in the write order.
     const orderedWrite = writes ? (options[ORDERED_WRITE] ?? ownOrderedWrite) : undefined;
-    const finished = (): void => {
-      this.#pendingCount -= 1;
+    const onFinished = (): void => {
+      this.#pendingCallCount -= 1;
       ownOrderedWrite?.end();
     };
-    const withHeader = (payload: Uint8Array): T => {
+    const decodeAndReportHeader = (payload: Uint8Array): T => {
       const result = decode(payload);
       onHeader?.(decodeHeader(payload));
       return result;
     };
     const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;
-    const limiter = policy.limiterFor(kind);
-    const isStep = isUrgent || lostAfterMs !== undefined;
+    const limiter = policy.limiterFor(callDescription);
+    const isInternalStep = isUrgent || lostAfterMs !== undefined;
     const enterLimiter = (call: PendingCall<unknown>): void => {
       if (limiter === undefined) return transmission.transmit(call, orderedWrite);
-      const entry = {
+      const limiterEntry = {
         call,
         bytes: transmission.bytes,
-        isStep,
+        isStep: isInternalStep,
         send: () => transmission.transmit(call, orderedWrite),
       };
-      if (limiter.add(entry))
+      if (limiter.add(limiterEntry))
         call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : QUEUED_BEHIND_OTHER_CALLS);
     };
     const transmit = (call: PendingCall<unknown>): void => {
       if (orderedWrite?.isSuperseded === true)
         return call.settle(failedAttempt("ABORTED", SUPERSEDED_MESSAGE, false));
       if (orderedWrite?.hasEarlier !== true) return enterLimiter(call);
-      call.markWaiting(WAITED_FOR_EARLIER_WRITE);
+      call.markWaiting(WAITED_FOR_EARLIER_WRITE_MESSAGE);
       orderedWrite.whenSendable(() => {
         if (isClosed()) call.settle(failedAttempt("CANCELLED", "the client was closed", false));
         else if (limiter?.hasTimeFor(call) === false) call.expire();
@@ -269,37 +260,34 @@ export class CallSender {
       if (isClosed()) call.settle(failedAttempt("CANCELLED", "the client was closed", false));
       else if (!call.isDone) transmit(call);
     };
-    let ready = writes ? beforeWrite() : undefined;
-    ready?.catch(() => undefined); // avoids an unhandled rejection if the call is aborted
+    let writePrecondition = writes ? beforeWrite() : undefined;
+    writePrecondition?.catch(() => undefined); // avoids an unhandled rejection if the call is aborted
     const sendWhenReady = (call: PendingCall<unknown>): void => {
-      if (ready === undefined) return send(call);
-      ready.then(
+      if (writePrecondition === undefined) return send(call);
+      writePrecondition.then(
         () => {
-          ready = undefined;
-          // Send it even if the client has been closed since: the call was made before that.
+          writePrecondition = undefined;
+          // The call is sent even if the client has been closed meanwhile, because the call was made before the client was closed.
           if (!call.isDone) transmit(call);
         },
         (error: unknown) => {
           const { code, message } = error as QuorateError;
           if (!isTemporary(error) || call.isDone || isClosed())
             return call.settle(failedAttempt(code, message, false));
-          ready = beforeWrite();
+          writePrecondition = beforeWrite();
           sendWhenReady(call);
         },
       );
     };
     return new PendingCall(
-      { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
-      { clock, login, policy, sequencer: this.#sequencer, transmit: sendWhenReady, finished },
+      { writes, decode: decodeAndReportHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
+      { clock, login, policy, sequencer: this.#sequencer, transmit: sendWhenReady, finished: onFinished },
     ).promise;
   }
 
-  /**
-   * Enters a call into the write order. Later writes don't wait for an internal step of a recipe or
-   * transaction: its conditions protect it, and commits on a hot key must overlap.
-   */
-  #enterWriteOrder({ writtenKeys: written }: Call<unknown>, isStep: boolean): OrderedWrite | undefined {
-    if (written === undefined || (isStep && this.#writeOrder.isEmpty)) return undefined;
-    return this.#writeOrder.enter(written(), !isStep);
+  /** Registers a write in the per-key write order. Later writes don't wait for an internal step of a lock, queue or transaction. Such a step is protected by its own conditions, and commits on a hot key must be able to overlap. */
+  #enterWriteOrder({ writtenKeys }: Call<unknown>, isInternalStep: boolean): OrderedWrite | undefined {
+    if (writtenKeys === undefined || (isInternalStep && this.#writeOrder.isEmpty)) return undefined;
+    return this.#writeOrder.enter(writtenKeys(), !isInternalStep);
   }
 }

@@ -24,10 +24,10 @@ export interface ClientSpansOptions {
   readonly traceErrors?: boolean | undefined;
 }
 
-/** The most bytes of a key that a span records. */
+/** The maximum number of bytes of a key that a span records. */
 const KEY_BYTES_MAX = 1024;
-const STATUS_ERROR = 2;
-/** The most characters of an error's message, and of its stack, that a span records. */
+const OTEL_STATUS_ERROR = 2;
+/** The maximum number of characters that a span records of an error's message, and of its stack. */
 const ERROR_CHARACTERS_MAX = 4000;
 
 /** True inside the library's background loops, such as lease renewal. */
@@ -39,18 +39,12 @@ const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
  * the application's tracer does.
  */
 export class ClientSpans {
-  /**
-   * Caches the span name and attributes of each operation. The sampler needs them for a call outside a trace,
-   * even if that call then gets no span.
-   */
-  readonly #spanStarts = new Map<string, SpanStart>();
+  /** Caches the span name and attributes of each operation. For a call outside a trace, the sampler needs these values even if it then decides against a span. */
+  readonly #spanStartsByOperation = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
 
-  /**
-   * Returns the caller's trace context, even if it is not sampled: the cluster must follow that sampling
-   * decision too.
-   */
+  /** Returns the caller's W3C trace context. The context is returned even if it is not sampled, because the cluster must follow the same sampling decision. */
   context(): string | undefined {
     const { traceparent } = this.options;
     if (traceparent === undefined) return ignoreErrors(activeTraceparent);
@@ -58,10 +52,7 @@ export class ClientSpans {
     return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
   }
 
-  /**
-   * Starts long-running background work, such as lease renewals or a worker's search for jobs. Its calls get
-   * no spans, so they don't flood the sampled trace in which it started.
-   */
+  /** Runs long-lived background work, such as lease renewals or a queue worker's search for jobs. The calls of this work get no spans, so that they don't flood the trace in which the work was started. */
   inBackground<T>(work: () => T): T {
     return IS_IN_BACKGROUND.run(true, work);
   }
@@ -77,46 +68,43 @@ export class ClientSpans {
    * @param operation Such as `etcdserverpb.KV/Put`.
    */
   startCall(operation: string, request?: BatchCall): ClientSpan | undefined {
-    const parent = this.context();
-    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parent) ? undefined : passThroughSpan(parent);
-    if (!this.#shouldCreateSpan(parent)) return passThroughSpan(parent);
-    const span = startClientSpan(this.#spanStarts.get(operation) ?? this.#createSpanStart(operation), parent);
+    const parentTraceparent = this.context();
+    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parentTraceparent) ? undefined : passThroughSpan(parentTraceparent);
+    if (!this.#shouldCreateSpan(parentTraceparent)) return passThroughSpan(parentTraceparent);
+    const span = startClientSpan(this.#spanStartsByOperation.get(operation) ?? this.#createSpanStart(operation), parentTraceparent);
     if (span !== undefined && request !== undefined) this.nameKey(span, request);
     return span;
   }
 
+  /** Starts the span for adding a job to a queue. */
   startAdd(queue: string): ClientSpan | undefined {
-    const parent = this.context();
-    if (!this.#shouldCreateSpan(parent)) return passThroughSpan(parent);
+    const parentTraceparent = this.context();
+    if (!this.#shouldCreateSpan(parentTraceparent)) return passThroughSpan(parentTraceparent);
     return startClientSpan(
       { name: `add ${queue}`, kind: "producer", attributes: messagingAttributes(queue, "add", "send") },
-      parent,
+      parentTraceparent,
     );
   }
 
   /**
    * Starts the span in which a worker processes a job.
    *
-   * @param cause The trace context of the job's `add`.
+   * @param producerTraceparent The trace context of the call that added the job.
    */
-  startRun(queue: string, cause: string | undefined): ClientSpan | undefined {
-    if (!this.#shouldCreateSpan(cause)) return passThroughSpan(cause);
+  startRun(queue: string, producerTraceparent: string | undefined): ClientSpan | undefined {
+    if (!this.#shouldCreateSpan(producerTraceparent)) return passThroughSpan(producerTraceparent);
     const attributes = messagingAttributes(queue, "process", "process");
     return startClientSpan(
-      { name: `process ${queue}`, kind: "consumer", attributes, cause },
-      cause,
+      { name: `process ${queue}`, kind: "consumer", attributes, cause: producerTraceparent },
+      producerTraceparent,
       this.options.traceErrors,
     );
   }
 
-  /**
-   * Records the key in the span, if `traceKeys` is set.
-   *
-   * @param about A request, or its key.
-   */
-  nameKey(span: ClientSpan, about: BatchCall | Uint8Array): void {
+  /** Records the key in the span, if the option `traceKeys` is set. */
+  nameKey(span: ClientSpan, requestOrKey: BatchCall | Uint8Array): void {
     if (this.options.traceKeys === true && span.isRecording)
-      span.set("quorate.key", formatKeyAttribute(about));
+      span.set("quorate.key", formatKeyAttribute(requestOrKey));
   }
 
   /**
@@ -131,30 +119,25 @@ export class ClientSpans {
     const { cluster } = this.options;
     const name = spanNameOf(operation);
     const attributes = { "db.system.name": "quorate", "db.namespace": cluster, "db.operation.name": name };
-    const start = { name: `${name} ${cluster}`, kind: "client", attributes } as const;
-    this.#spanStarts.set(operation, start);
-    return start;
+    const spanStart = { name: `${name} ${cluster}`, kind: "client", attributes } as const;
+    this.#spanStartsByOperation.set(operation, spanStart);
+    return spanStart;
   }
 
-  /**
-   * Returns whether to create a span. If the option `traceparent` is set, the application uses a tracer other
-   * than OpenTelemetry.
-   */
-  #shouldCreateSpan(parent: string | undefined): boolean {
+  /** Returns whether to create an OpenTelemetry span. No span is created if the option `traceparent` is set, because the application then uses another tracer. */
+  #shouldCreateSpan(parentTraceparent: string | undefined): boolean {
     return (
-      this.options.traceparent === undefined && hasTracer() && (parent === undefined || isSampled(parent))
+      this.options.traceparent === undefined && hasTracer() && (parentTraceparent === undefined || isSampled(parentTraceparent))
     );
   }
 }
 
-/**
- * A step of the client in a trace. Without a span of its own, it only passes on the context of its parent.
- */
+/** Wraps the OpenTelemetry span of one client operation. If the operation has no span of its own, this object only propagates the parent's trace context. */
 export class ClientSpan {
   #hasEnded = false;
 
   constructor(
-    /** The trace context to propagate to the work that this step causes. */
+    /** The W3C trace context to propagate to the work that this operation causes. */
     readonly traceparent: string,
     private readonly span?: Span,
     /** Whether {@link recordError} may include the error's message. */
@@ -170,12 +153,12 @@ export class ClientSpan {
     if (value && this.isRecording) ignoreErrors(() => this.span!.setAttribute(name, value));
   }
 
-  /** Makes this step the parent of the spans and calls of `work`. */
+  /** Runs `work` with this span as the active span, so that it is the parent of the spans and calls of `work`. */
   around<T>(work: () => T): T {
     return this.span === undefined ? inTrace(this.traceparent, work) : inSpan(this.span, work);
   }
 
-  /** Runs `work` in this span, and ends the span with it. */
+  /** Runs `work` with this span as the active span, and ends the span when `work` settles. */
   cover<T>(work: () => Promise<T>): Promise<T> {
     return this.until(this.around(work));
   }
@@ -192,10 +175,7 @@ export class ClientSpan {
     }
   }
 
-  /**
-   * Adds the event `exception`. By default it has only the error's type and stack frames, because a message
-   * may quote a payload.
-   */
+  /** Adds an `exception` event to the span. By default the event has only the error's type and stack frames, because the error's message may quote a payload. */
   recordError(error: unknown): void {
     if (!this.isRecording) return;
     ignoreErrors(() => {
@@ -203,24 +183,24 @@ export class ClientSpan {
       const messageAttribute = this.showsMessages && {
         "exception.message": (message ?? String(error)).slice(0, ERROR_CHARACTERS_MAX),
       };
-      const lines = this.showsMessages ? stack : stackFrames(stack, message);
+      const stackTrace = this.showsMessages ? stack : stackFrames(stack, message);
       this.span!.addEvent("exception", {
         "exception.type": name,
         ...messageAttribute,
-        ...(lines !== "" && { "exception.stacktrace": lines.slice(0, ERROR_CHARACTERS_MAX) }),
+        ...(stackTrace !== "" && { "exception.stacktrace": stackTrace.slice(0, ERROR_CHARACTERS_MAX) }),
       });
     });
   }
 
-  /** Ends the span with only the type of the error, because its message may quote a key or a value. */
+  /** Ends the span as failed. Only the error's type is recorded, because the error's message may quote a key or a value. */
   fail(error: unknown): void {
-    const type = ignoreErrors(() => {
+    const errorType = ignoreErrors(() => {
       if (!(error instanceof QuorateError)) return error instanceof Error ? error.name : undefined;
       this.set("db.response.status_code", error.code);
       if (error.outcome === "unknown") this.set("quorate.outcome", "unknown");
       return error.code;
     });
-    this.end(type ?? "_OTHER");
+    this.end(errorType ?? "_OTHER");
   }
 
   /** Ends the span. Later calls do nothing. */
@@ -230,32 +210,30 @@ export class ClientSpan {
     this.set("error.type", errorType);
     this.#hasEnded = true;
     ignoreErrors(() => {
-      if (errorType !== undefined) span.setStatus({ code: STATUS_ERROR });
+      if (errorType !== undefined) span.setStatus({ code: OTEL_STATUS_ERROR });
       span.end();
     });
   }
 }
 
-/**
- * Returns a stack trace without the message at its head, which may itself have lines that look like frames.
- */
+/** Returns only the frames of a stack trace. The error message is removed first, because it may itself have lines that look like frames. */
 function stackFrames(stack: string, message = ""): string {
   const lines = stack.replace(`: ${message}`, "").split("\n");
   return lines.filter((line) => line.startsWith("    at ")).join("\n");
 }
 
-function passThroughSpan(parent: string | undefined): ClientSpan | undefined {
-  return parent === undefined ? undefined : new ClientSpan(parent);
+function passThroughSpan(parentTraceparent: string | undefined): ClientSpan | undefined {
+  return parentTraceparent === undefined ? undefined : new ClientSpan(parentTraceparent);
 }
 
 function startClientSpan(
   start: SpanStart,
-  parent: string | undefined,
+  parentTraceparent: string | undefined,
   showsMessages?: boolean,
 ): ClientSpan | undefined {
   const span = ignoreErrors(() => startSpan(start));
   const traceparent = ignoreErrors(() => traceparentOf(span));
-  if (traceparent === undefined) return passThroughSpan(parent);
+  if (traceparent === undefined) return passThroughSpan(parentTraceparent);
   return new ClientSpan(
     traceparent,
     ignoreErrors(() => span!.isRecording()) === true ? span : undefined,
@@ -272,8 +250,8 @@ function messagingAttributes(queue: string, name: string, type: string): Attribu
   };
 }
 
-function formatKeyAttribute(about: BatchCall | Uint8Array): string | undefined {
-  const key = "kind" in about ? ignoreErrors(() => firstKeyOf(about)) : about;
+function formatKeyAttribute(requestOrKey: BatchCall | Uint8Array): string | undefined {
+  const key = "kind" in requestOrKey ? ignoreErrors(() => firstKeyOf(requestOrKey)) : requestOrKey;
   return key == null ? undefined : keyText(key.subarray(0, KEY_BYTES_MAX));
 }
 
@@ -284,6 +262,6 @@ function firstKeyOf({ kind, bytes }: BatchCall): Uint8Array | null | undefined {
     return { range: RangeRequest, put: PutRequest, "delete-range": DeleteRangeRequest }[kind].decode(bytes)
       .key;
   const { compare, success } = TxnRequest.decode(bytes);
-  const [first] = success;
-  return (compare[0] ?? first?.requestRange ?? first?.requestPut ?? first?.requestDeleteRange)?.key;
+  const [firstOperation] = success;
+  return (compare[0] ?? firstOperation?.requestRange ?? firstOperation?.requestPut ?? firstOperation?.requestDeleteRange)?.key;
 }

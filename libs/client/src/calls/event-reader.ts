@@ -1,11 +1,8 @@
-/**
- * Implements `next` of an async iterator over events. The owner buffers the events, and calls `wake` when new
- * ones arrive.
- */
+/** Implements `next` of an async iterator over events. The object that owns this reader buffers the events, and calls `wake` when new events arrive. */
 export class EventReader<T> {
   #pendingNext: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
   #isEnded = false;
-  /** The error that ended the iteration, until it has been thrown. Later calls report a normal end. */
+  /** The error that ended the iteration. It is cleared once it has been thrown, so later calls of `next` report a normal end. */
   #error: Error | undefined;
 
   /** @param take Removes and returns the owner's next event, if there is one. */
@@ -31,7 +28,7 @@ export class EventReader<T> {
     this.#pendingNext = undefined;
   }
 
-  /** Ends the loop after the events that the owner still has. */
+  /** Ends the iteration. Events that are still buffered are delivered first. */
   end(error: Error | undefined): void {
     this.#isEnded = true;
     this.#error = error;

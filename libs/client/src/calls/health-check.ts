@@ -7,7 +7,7 @@ import { sendAttempt } from "./transport-failure";
 
 export interface HealthCheckOptions {
   readonly subjects: PublicSubjects;
-  /** The header with the name of the client. */
+  /** The header that tells the cluster the client's name. */
   readonly named?: Headers | undefined;
 }
 
@@ -21,20 +21,17 @@ const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
   "PERMISSION_DENIED",
 ];
 
-/**
- * Returns a check that renews a lease which doesn't exist. Only a leader with a quorum answers that, and no
- * rate limit applies.
- */
+/** Returns a health check that renews a lease that doesn't exist. That request is a good probe, because only a leader with a quorum answers it, and no rate limit applies to it. */
 export function createHealthCheck(
-  { subjects, named }: HealthCheckOptions,
+  { subjects, named: nameHeader }: HealthCheckOptions,
   login: RequestLogin | undefined,
 ): HealthCheck {
   const subject = subjects.api("lease", "keepalive");
-  return ({ checks, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
+  return ({ checks: checkTransport, isPrivate }, { timeoutMs, waitsForLeader }, onResult) => {
     const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS_SESSION;
-    const headers = { ...requestHeaders(session, named), ...(!waitsForLeader && REQUIRE_LEADER_HEADER) };
-    sendAttempt(checks, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
-      done(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
+    const headers = { ...requestHeaders(session, nameHeader), ...(!waitsForLeader && REQUIRE_LEADER_HEADER) };
+    sendAttempt(checkTransport, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
+      onResult(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
     );
   };
 }

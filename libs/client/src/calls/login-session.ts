@@ -33,23 +33,20 @@ export const ANONYMOUS_SESSION = createLoginSession(undefined);
 
 /** The login that all requests of a client share. */
 export interface RequestLogin {
-  /** The error message of the last attempt, while a login is being retried. */
+  /** While a login is being retried: the error message of the last attempt. */
   readonly whyRepeated?: string | undefined;
-  /** The name of that failure. */
+  /** While a login is being retried: the name of the last attempt's failure. */
   readonly nameRepeated?: string | undefined;
   /** The user name in the newest token, if the token has one. */
   readonly user?: string | undefined;
-  /** The newest session, also while the next login is under way. */
+  /** The newest login session. It stays available while the next login is in progress. */
   readonly session: LoginSession;
-  /** False while requests must wait for `renew`. */
+  /** False while requests must wait for `renew` to log in. */
   readonly isReady: boolean;
-  /** How often in a row a request may renew its refused token. Default: once. */
+  /** The maximum number of times that one request may log in again after its token was refused. Default: once. */
   readonly renewalsMax?: number;
   /** Called when the cluster has served a request. */
   noteAccepted?(): void;
-  /**
-   * Logs in again, unless the session has changed since `outdated`. Rejects with the error that the waiting
-   * requests fail with.
-   */
+  /** Logs in again, unless another login has already replaced the session `outdated`. If the login fails, the promise rejects with the error that the waiting requests should report. */
   renew(outdated: LoginSession): Promise<void>;
 }

@@ -1,9 +1,7 @@
 /**
- * Declares the options of calls. Each option is written down once, with its check and its documentation. Its
- * type comes from that declaration, so the compiler and the check at run time can't disagree.
+ * Declares the options of calls. Each option is written down once, with its validation and its documentation. The option's TypeScript type is derived from that declaration, so the compiler and the run-time check can't disagree.
  *
- * A call obeys an option or refuses it. An ignored one would silently remove a TTL, a delay, a limit or a
- * condition.
+ * A call either honours an option or rejects it. Ignoring an option would silently drop a TTL, a delay, a limit or a condition.
  */
 import { invalidArgument } from "../errors";
 import { describeValue } from "../values/bytes";
@@ -11,15 +9,12 @@ import { isRecord } from "../values/record";
 
 /** An option whose values have the type `T`. */
 export interface Option<T> {
-  /** Completes "The option X must be …". */
+  /** Describes the valid values. The text completes the error message "The option X must be …". */
   readonly mustBe: string;
   readonly accepts: (value: unknown) => value is T;
-  /** Names a wrong value, if its type alone doesn't show the mistake. */
+  /** Describes an invalid value for the error message, if the value's type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /**
-   * Set for an option that makes a write conditional. `undefined` is rejected with this advice, because the
-   * write would become unconditional.
-   */
+  /** Set for an option that makes a write conditional. Passing `undefined` for such an option is rejected with this advice, because the write would silently become unconditional. */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -48,8 +43,8 @@ export function option<T>(mustBe: string, accepts: (value: unknown) => boolean):
   return { mustBe, accepts: accepts as Option<T>["accepts"] };
 }
 
-export function required<T>(declared: Option<T>): Option<T> & IsRequired {
-  return { ...declared, isRequired: true };
+export function required<T>(declaredOption: Option<T>): Option<T> & IsRequired {
+  return { ...declaredOption, isRequired: true };
 }
 
 export function callback<Callback extends (...args: never[]) => unknown>(): Option<Callback> {
@@ -57,8 +52,8 @@ export function callback<Callback extends (...args: never[]) => unknown>(): Opti
 }
 
 export function oneOf<const Name extends string>(...allowed: readonly Name[]): Option<Name> {
-  const names = allowed.map((name) => JSON.stringify(name));
-  return option(names.join(" or "), (value) => allowed.includes(value as Name));
+  const quotedNames = allowed.map((name) => JSON.stringify(name));
+  return option(quotedNames.join(" or "), (value) => allowed.includes(value as Name));
 }
 
 function numberOption(mustBe: string, accepts: (value: number) => boolean): Option<number> {
@@ -85,7 +80,7 @@ export const SECONDS = numberOption("a number of seconds above 0", (n) => n > 0 
 export const LEASE_SECONDS = numberOption("a number of seconds", (n) => n >= 0 && n < Infinity);
 export const MILLISECONDS = numberOption("a number of milliseconds", (n) => n >= 0);
 export const POSITIVE_MILLISECONDS = numberOption("a number of milliseconds above 0", (n) => n > 0);
-/** A delay is often computed from a time, which may have passed. So it may be negative. */
+/** An option for a delay in milliseconds. Negative values are allowed, because a delay is often computed from a time that may already have passed. */
 export const DELAY = numberOption("a number of milliseconds", (n) => n < Infinity);
 export const SIGNAL = option<AbortSignal>("an AbortSignal, such as controller.signal", (value) => {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
@@ -118,35 +113,31 @@ const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/**
- * The fields that identify a `KeyValue` or a `BucketEntry`. A program may pass either as options, to keep the
- * key's `lease`.
- */
+/** The fields by which a `KeyValue` or a `BucketEntry` is recognized. A program may pass such an object as the options of a write, to keep the key's `lease`. */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
-/** The fields of such an object that are data, and are removed before it is checked as options. */
-const KEY_VALUE_DATA = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
+/** The data fields of a `KeyValue` or a `BucketEntry`. They are removed before such an object is validated as options. */
+const KEY_VALUE_DATA_FIELDS = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
 
 /** Declares which options one API call accepts, and validates them. */
 export class CallDeclaration<Group extends OptionGroup> {
   /** Every declaration of the library, by the name of its call. */
   static readonly all = new Map<string, CallDeclaration<OptionGroup>>();
   readonly options: ReadonlyMap<string, Option<unknown>>;
-  readonly #required: readonly string[];
+  readonly #requiredNames: readonly string[];
 
-  /** @param advice What to do instead, by the name of an option that the call doesn't have. */
+  /** @param advice Hints for error messages, keyed by the name of an unsupported option. Each hint says what to do instead. */
   constructor(
     private readonly call: string,
     group: Group,
     private readonly advice: Readonly<Record<string, string>> = {},
   ) {
     this.options = new Map(Object.entries(group));
-    this.#required = Object.keys(group).filter((name) => group[name]!.isRequired);
+    this.#requiredNames = Object.keys(group).filter((name) => group[name]!.isRequired);
     CallDeclaration.all.set(call, this);
   }
 
   /**
-   * Validates the caller's options. An option that is `undefined` counts as missing, unless it is a
-   * condition.
+   * Validates the caller's options. An option that is `undefined` counts as omitted, except that an option that makes a write conditional must not be `undefined`.
    *
    * @returns The options to use. If the caller passed a `KeyValue`, its data fields are removed.
    * @throws {QuorateError} INVALID_ARGUMENT
@@ -156,34 +147,33 @@ export class CallDeclaration<Group extends OptionGroup> {
       throw invalidArgument(`The options of ${this.call} must be an object, not ${describeValue(input)}`);
     const options = "createRevision" in input ? this.#withoutKeyValue(input) : input;
     for (const name in options) this.#checkOption(name, options[name]);
-    for (const name of this.#required)
+    for (const name of this.#requiredNames)
       if (options[name] === undefined)
         throw invalidArgument(`${this.call} needs the option ${name}: ${this.options.get(name)!.mustBe}`);
     return options as Given;
   }
 
   #checkOption(name: string, value: unknown): void {
-    const declared = this.options.get(name);
+    const declaredOption = this.options.get(name);
     if (value === undefined) {
-      // Reject `guard: undefined` also if the call has no such option: the caller believes that the call is
-      // guarded.
-      if (declared === undefined && name === "guard") throw this.#unknownOptionError(name);
-      if (declared?.ifUndefined === undefined) return;
-      throw invalidArgument(`The option ${name} is undefined: ${declared.ifUndefined}`);
+      // Reject `guard: undefined` even if the call has no such option, because the caller believes that the call is guarded.
+      if (declaredOption === undefined && name === "guard") throw this.#unknownOptionError(name);
+      if (declaredOption?.ifUndefined === undefined) return;
+      throw invalidArgument(`The option ${name} is undefined: ${declaredOption.ifUndefined}`);
     }
-    if (declared === undefined) throw this.#unknownOptionError(name);
-    if (declared.accepts(value)) return;
-    const { mustBe, describe = describeValue } = declared;
+    if (declaredOption === undefined) throw this.#unknownOptionError(name);
+    if (declaredOption.accepts(value)) return;
+    const { mustBe, describe = describeValue } = declaredOption;
     throw invalidArgument(`The option ${name} must be ${mustBe}, not ${describe(value)}`);
   }
 
   #unknownOptionError(name: string): Error {
-    const names = [...this.options.keys()];
-    const suggestion = names.find((declaredName) => declaredName === OPTION_NAME_HINTS.get(name));
+    const optionNames = [...this.options.keys()];
+    const suggestion = optionNames.find((declaredName) => declaredName === OPTION_NAME_HINTS.get(name));
     const advice = Object.hasOwn(this.advice, name)
       ? this.advice[name]
       : suggestion && `Give "${suggestion}".`;
-    const optionList = names.length === 0 ? "It has no options" : `Its options are: ${names.join(", ")}`;
+    const optionList = optionNames.length === 0 ? "It has no options" : `Its options are: ${optionNames.join(", ")}`;
     return invalidArgument(
       [`${this.call} has no option "${name}".`, advice, optionList].filter(Boolean).join(" "),
     );
@@ -191,24 +181,21 @@ export class CallDeclaration<Group extends OptionGroup> {
 
   #withoutKeyValue(input: Record<string, unknown>): Record<string, unknown> {
     if (!KEY_VALUE_FIELDS.every((field) => field in input)) return input;
-    const unused = ["lease", "revision"].filter((field) => !this.options.has(field));
+    const unsupportedFields = ["lease", "revision"].filter((field) => !this.options.has(field));
     const options = { ...input };
-    for (const field of [...KEY_VALUE_DATA, ...unused]) delete options[field];
+    for (const field of [...KEY_VALUE_DATA_FIELDS, ...unsupportedFields]) delete options[field];
     return options;
   }
 }
 
-/**
- * Returns the check for a call that has no options. Such a function may be passed to `map`, which adds an
- * index argument, so only an object counts as options.
- */
+/** Returns a check that rejects any options, for a call that takes none. Only an object counts as options, because the call may be passed to `Array.map`, which adds an index argument. */
 export function rejectOptions(
   call: string,
   advice?: Readonly<Record<string, string>>,
-): (extra: unknown) => void {
+): (extraArgument: unknown) => void {
   const declaration = new CallDeclaration(call, {}, advice);
-  return (extra) => {
-    if (typeof extra === "object" && extra !== null) declaration.check(extra);
+  return (extraArgument) => {
+    if (typeof extraArgument === "object" && extraArgument !== null) declaration.check(extraArgument);
   };
 }
 

@@ -2,23 +2,17 @@ import { messageOf, type Clock } from "@quorate/base";
 
 /** How long failures must last before a warning. A leader election or a reconnect takes less time. */
 const WARN_AFTER_MS = 10_000;
-/**
- * The recent warnings, per clock, so that thousands of watches in one process give only one warning for each
- * reason.
- */
+/** The recently emitted warnings, for each clock. They deduplicate warnings, so that thousands of watches in one process give only one warning for each reason. */
 const lastWarnings = new WeakMap<Clock, { readonly at: number; readonly messages: Set<string> }>();
 
-/**
- * Emits a process warning when an operation that retries forever has been failing for a while. Otherwise the
- * user would never learn why it hangs.
- */
+/** Emits a process warning when an operation that retries forever has been failing for a while. Otherwise the user would never learn why the operation hangs. */
 export class OutageWarning {
   #failingSince: number | undefined;
   #hasWarned = false;
 
-  /** @param what The subject of the warning, such as "An informer". */
+  /** @param operationName The subject of the warning, such as "An informer". */
   constructor(
-    private readonly what: string,
+    private readonly operationName: string,
     private readonly clock: Clock,
   ) {}
 
@@ -27,12 +21,12 @@ export class OutageWarning {
     this.#failingSince ??= now;
     if (this.#hasWarned || now - this.#failingSince < WARN_AFTER_MS) return;
     this.#hasWarned = true;
-    const message = `${this.what} has not been served for ${WARN_AFTER_MS / 1000} s, and goes on trying: ${messageOf(error)}`;
-    let last = lastWarnings.get(this.clock);
-    if (last === undefined || now - last.at >= WARN_AFTER_MS)
-      lastWarnings.set(this.clock, (last = { at: now, messages: new Set() }));
-    if (last.messages.has(message)) return;
-    last.messages.add(message);
+    const message = `${this.operationName} has not been served for ${WARN_AFTER_MS / 1000} s, and goes on trying: ${messageOf(error)}`;
+    let recentWarnings = lastWarnings.get(this.clock);
+    if (recentWarnings === undefined || now - recentWarnings.at >= WARN_AFTER_MS)
+      lastWarnings.set(this.clock, (recentWarnings = { at: now, messages: new Set() }));
+    if (recentWarnings.messages.has(message)) return;
+    recentWarnings.messages.add(message);
     process.emitWarning(message, { code: "QUORATE_NOT_SERVED" });
   }
 

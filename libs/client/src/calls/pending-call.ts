@@ -13,21 +13,16 @@ import type { SequenceHeader, WriteSequencer } from "./write-sequencer";
 export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
   timeoutMs: MILLISECONDS,
-  /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
+  /** Cancels waiting for the response. A write that was already sent may still take effect: see the error's `outcome`. */
   signal: SIGNAL,
-  /**
-   * Gets the header of the response, before the call resolves. Results that have a `header` return the same
-   * one.
-   */
+  /** Called with the header of the response, before the call resolves. If the call's result has a `header` field, it is the same header. */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
-/** Validates the options of calls that have only the common ones. */
+/** Validates the options of calls that take only the common call options. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
-/**
- * The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns.
- */
+/** The result of one attempt of a call. The `payload` buffer may be reused, so it must be decoded or copied before `settle` returns. */
 export type AttemptResult =
   | { readonly kind: "ok"; readonly payload: Uint8Array }
   | {
@@ -42,26 +37,17 @@ export type AttemptResult =
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
-      /**
-       * True if the request was buffered while no gateway was available, and never sent. The call retries
-       * until its timeout, as it does without a leader.
-       */
+      /** True if the request was buffered while no gateway was available, and was never sent. The call is retried until its timeout, as when the cluster has no leader. */
       readonly isHeld?: boolean | undefined;
     };
 
 type FailedAttempt = Extract<AttemptResult, { kind: "failed" }>;
 
 export interface PendingCallOptions<T> extends CallKind {
-  /**
-   * Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a
-   * failure.
-   */
+  /** Whether the call may change data. Such a call is not retried once it may have been executed, so its outcome may be unknown after a failure. */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /**
-   * After how many milliseconds an internal step counts as lost, so that it can be retried. See `stepOptions`
-   * in policy/retries.ts.
-   */
+  /** For an internal call of a lock, queue or transaction: the milliseconds after which its request counts as lost, so that it can be retried. See `stepOptions` in policy/retries.ts. */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -81,45 +67,37 @@ export interface PendingCallDependencies {
 
 /** Error codes that come from the store itself, and so prove that a member executed the call. */
 const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
-/** The interval at which an internal step checks whether its request is lost. */
-const LOST_CHECK_MS = 250;
-/**
- * How many times a stale write is resent without a delay. More rejections mean that gateways disagree about
- * the leader.
- */
+/** The interval at which an internal call of a lock, queue or transaction checks whether its request counts as lost. */
+const LOST_REQUEST_CHECK_INTERVAL_MS = 250;
+/** The maximum number of times that a write is resent without a delay after the leader rejected it as stale. More rejections mean that gateways disagree about the leader. */
 const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
- * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
+ * One call in progress. This class handles the call's deadline, its abort signal, the login that it needs, and its retries.
  *
- * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless.
- * But a write whose token was refused had no effect, so it is sent again after a new login, and so is one
- * that the leader has refused as stale. A write that finds no connection or no leader waits for one.
+ * Reads are retried, but a write is normally sent only once. Repeating a write could apply it twice, and only the caller knows whether that is harmless. A write is resent only if it certainly had no effect: if its token was refused (after a new login), or if the leader rejected it as stale. A write that finds no connection or no leader waits until there is one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
   readonly #options: PendingCallOptions<T>;
   readonly #dependencies: PendingCallDependencies;
   readonly #deadline: number;
-  #timeout: Timer;
+  #deadlineTimer: Timer;
   #retryTimer: Timer | undefined;
   #attempts = 0;
-  /** The failure after which the call waits for its next attempt. A timeout error includes it. */
+  /** The failure that made the call wait for its next attempt. The message of a timeout error includes this failure. */
   #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
   #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
-  /**
-   * The failure of a write that found no connection. It is kept during the retry, because that attempt may
-   * run into the deadline.
-   */
+  /** The failure of a write attempt that found no connection. The failure is kept during the retry, to be reported if the retry runs into the deadline. */
   #unsentReason: FailureReport | undefined;
-  #sent = false;
+  #isSent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS_SESSION;
   #sequenceHeader: SequenceHeader | undefined;
-  #renewals = 0;
-  #resends = 0;
-  #done = false;
+  #tokenRenewalCount = 0;
+  #staleResendCount = 0;
+  #isDone = false;
   #resolve!: (value: T) => void;
   #reject!: (error: QuorateError) => void;
 
@@ -132,26 +110,26 @@ export class PendingCall<T> {
     });
     const { clock } = dependencies;
     this.#deadline = clock.now() + options.timeoutMs;
-    this.#timeout = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#onTimer());
+    this.#deadlineTimer = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#onTimer());
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
     else if (options.timeoutMs === 0) this.expire();
-    else this.#attempt();
+    else this.#startAttempt();
   }
 
   get isDone(): boolean {
-    return this.#done;
+    return this.#isDone;
   }
 
-  /** The failure that makes the call, or the login that it waits for, retry. */
+  /** The failure because of which this call, or the login that it waits for, is being retried. */
   get whyRepeated(): FailureReport | undefined {
     if (this.#retryReason !== undefined) return this.#retryReason;
-    // If the retry has only just started, the failure before it is still the best explanation.
-    const retried = this.#lastRetry;
-    if (retried !== undefined && this.#dependencies.clock.now() - retried.at < BACK_OFF.maxMs)
-      return retried.why;
+    // If a retry has only just started, the previous attempt's failure is still the best explanation.
+    const lastRetry = this.#lastRetry;
+    if (lastRetry !== undefined && this.#dependencies.clock.now() - lastRetry.at < BACK_OFF.maxMs)
+      return lastRetry.why;
     const { whyRepeated: message, nameRepeated: name } = this.#dependencies.login ?? {};
-    return this.#sent || message === undefined ? undefined : { message, name };
+    return this.#isSent || message === undefined ? undefined : { message, name };
   }
 
   get writes(): boolean {
@@ -166,17 +144,15 @@ export class PendingCall<T> {
     return Math.max(1, this.#deadline - this.#dependencies.clock.now());
   }
 
-  /** Records why the call is queued, for the message of a timeout. */
+  /** Records why the call is queued, so that a timeout error can give the reason. */
   markWaiting(why: string): void {
     this.#retryReason = { message: why };
   }
 
-  /**
-   * Called before the request is sent. From then on, the outcome of a write is unknown until the response.
-   */
+  /** Must be called just before the request is sent. From then on, the outcome of a write is unknown until the response arrives. */
   markSent(session: LoginSession = ANONYMOUS_SESSION, sequenceHeader?: SequenceHeader): void {
     this.#sequenceHeader = sequenceHeader;
-    this.#sent = true;
+    this.#isSent = true;
     this.#retryReason = undefined;
     this.#session = session;
   }
@@ -187,19 +163,19 @@ export class PendingCall<T> {
     this.#dependencies.transmit(this as PendingCall<unknown>);
   }
 
-  /** Ends the current attempt. Ignored after the call has ended. */
+  /** Ends the current attempt with its result, and then resolves, rejects or retries the call. Does nothing if the call has already ended. */
   settle(result: AttemptResult): void {
-    if (this.#done) return;
-    if (result.kind === "failed" && result.name === "stale-write") return this.#resend(result);
-    const end = this.#classifyResult(result);
-    this.#dependencies.policy?.attemptEnded(this, this.#options, end);
+    if (this.#isDone) return;
+    if (result.kind === "failed" && result.name === "stale-write") return this.#resendStaleWrite(result);
+    const attemptEnd = this.#classifyResult(result);
+    this.#dependencies.policy?.attemptEnded(this, this.#options, attemptEnd);
     if (result.kind === "failed") {
-      if (end === "no-leader" || result.isHeld === true) {
-        this.#sent = false;
+      if (attemptEnd === "no-leader" || result.isHeld === true) {
+        this.#isSent = false;
         return this.#retryLater(result);
       }
       if (result.isUnsent === true && this.#options.writes) {
-        this.#sent = false;
+        this.#isSent = false;
         this.#unsentReason = result;
       }
       if (this.#mayRetry(result)) this.#retryLater(result);
@@ -219,14 +195,14 @@ export class PendingCall<T> {
     this.#resolve(value);
   }
 
-  #resend(failure: FailedAttempt): void {
-    const { sequencer: stamper, policy } = this.#dependencies;
-    stamper?.updateEpoch(failure.details!);
+  #resendStaleWrite(failure: FailedAttempt): void {
+    const { sequencer, policy } = this.#dependencies;
+    sequencer?.updateEpoch(failure.details!);
     policy?.attemptEnded(this, this.#options, "stale");
-    this.#sent = false;
-    this.#resends += 1;
-    // A write that is sent at its deadline could only end with an unknown outcome.
-    if (this.#resends <= IMMEDIATE_RESENDS_MAX && this.remainingMs > 1) this.#attempt();
+    this.#isSent = false;
+    this.#staleResendCount += 1;
+    // Don't resend the write at its deadline, because it could then only end with an unknown outcome.
+    if (this.#staleResendCount <= IMMEDIATE_RESENDS_MAX && this.remainingMs > 1) this.#startAttempt();
     else this.#retryLater(failure);
   }
 
@@ -243,7 +219,7 @@ export class PendingCall<T> {
     return waitsForLeader === true ? "no-leader" : "other";
   }
 
-  #attempt(): void {
+  #startAttempt(): void {
     this.#attempts += 1;
     this.#retryReason = undefined;
     const { login, transmit, policy } = this.#dependencies;
@@ -256,22 +232,22 @@ export class PendingCall<T> {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
-      this.#renewals < (login.renewalsMax ?? 1) &&
+      this.#tokenRenewalCount < (login.renewalsMax ?? 1) &&
       !failure.unknownOutcome &&
       needsLogin(callError(failure.code, failure, "definite"))
     );
   }
 
   #renewToken(): void {
-    this.#renewals += 1;
-    this.#sent = false; // the refused attempt had no effect
+    this.#tokenRenewalCount += 1;
+    this.#isSent = false; // the refused attempt had no effect
     this.#logIn(this.#dependencies.login!);
   }
 
   #logIn(login: RequestLogin): void {
     login.renew(this.#session).then(
       () => {
-        if (!this.#done) this.#dependencies.transmit(this as PendingCall<unknown>);
+        if (!this.#isDone) this.#dependencies.transmit(this as PendingCall<unknown>);
       },
       (error: unknown) => {
         const { code, message, failure: name, cause } = error as QuorateError;
@@ -291,7 +267,7 @@ export class PendingCall<T> {
     const remainingMs = this.#deadline - clock.now();
     const isBeforeDeadline = lostAfterMs !== undefined && remainingMs > 0;
     if (isBeforeDeadline && policy?.limiterFor(this.#options)?.isLost(this, lostAfterMs) === false) {
-      this.#timeout = clock.setTimer(Math.min(remainingMs, LOST_CHECK_MS), () => this.#onTimer());
+      this.#deadlineTimer = clock.setTimer(Math.min(remainingMs, LOST_REQUEST_CHECK_INTERVAL_MS), () => this.#onTimer());
       return;
     }
     policy?.attemptEnded(this, this.#options, isBeforeDeadline ? "other" : "overloaded");
@@ -299,40 +275,40 @@ export class PendingCall<T> {
   }
 
   expire(): void {
-    const unsent = this.#unsentReason;
-    if (unsent !== undefined) return this.#fail("UNAVAILABLE", unsent.message, this.#sent, unsent);
-    const why = this.whyRepeated;
-    const message = `context deadline exceeded${why === undefined ? "" : `: ${why.message}`}`;
-    const name = why && identifyFailure(why.name, why.message);
-    if (this.#sent || this.#done) return this.#fail("DEADLINE_EXCEEDED", message, this.#sent, { name });
+    const unsentReason = this.#unsentReason;
+    if (unsentReason !== undefined) return this.#fail("UNAVAILABLE", unsentReason.message, this.#isSent, unsentReason);
+    const retryReason = this.whyRepeated;
+    const message = `context deadline exceeded${retryReason === undefined ? "" : `: ${retryReason.message}`}`;
+    const name = retryReason && identifyFailure(retryReason.name, retryReason.message);
+    if (this.#isSent || this.#isDone) return this.#fail("DEADLINE_EXCEEDED", message, this.#isSent, { name });
     this.#finish();
     this.#reject(unsentTimeoutError(message, name));
   }
 
-  #retryLater(why: FailureReport): void {
-    this.#retryReason = why;
+  #retryLater(reason: FailureReport): void {
+    this.#retryReason = reason;
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
-      if (!this.#options.writes) this.#lastRetry = { why, at: this.#dependencies.clock.now() };
-      // A write that is sent at its deadline could only end with an unknown outcome.
-      if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#attempt();
+      if (!this.#options.writes) this.#lastRetry = { why: reason, at: this.#dependencies.clock.now() };
+      // Don't resend a write just before its deadline, because it could then only end with an unknown outcome.
+      if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#startAttempt();
     });
   }
 
   readonly #abort = (): void => {
     this.#dependencies.policy?.attemptEnded(this, this.#options, "aborted");
-    this.#fail("CANCELLED", "context canceled", this.#sent, { cause: this.#options.signal?.reason });
+    this.#fail("CANCELLED", "context canceled", this.#isSent, { cause: this.#options.signal?.reason });
   };
 
   #fail(
     code: QuorateErrorCode,
     message: string,
-    unknownOutcome = this.#sent,
+    unknownOutcome = this.#isSent,
     { cause, name, details }: Pick<FailedAttempt, "cause" | "name" | "details"> = {},
   ): void {
-    if (this.#done) return;
+    if (this.#isDone) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    // This must precede #finish, which releases the next write of the same keys.
+    // The write must be marked as abandoned before `#finish` is called, because `#finish` releases the next write of the same keys.
     if (outcome === "unknown" && this.#sequenceHeader !== undefined)
       this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();
@@ -340,8 +316,8 @@ export class PendingCall<T> {
   }
 
   #finish(): void {
-    this.#done = true;
-    this.#timeout.cancel();
+    this.#isDone = true;
+    this.#deadlineTimer.cancel();
     this.#retryTimer?.cancel();
     this.#options.signal?.removeEventListener("abort", this.#abort);
     this.#dependencies.policy?.attemptEnded(this, this.#options, "other");

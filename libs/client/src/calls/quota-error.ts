@@ -3,16 +3,14 @@ import { QuorateError } from "../errors";
 
 /** The call exceeds a quota. Nothing was changed, and the library doesn't retry the call. */
 export class QuotaError extends QuorateError {
-  /** The full prefix, including the client's namespace. `undefined` if the quota is that of `user`. */
+  /** The prefix whose quota is exceeded, including the client's namespace. `undefined` if a user's quota is exceeded. */
   readonly prefix: Uint8Array | undefined;
   readonly user: string | undefined;
   /** Which limit is reached. */
   readonly resource: "bytes" | "keys" | "historyBytes" | "writeRate" | "requestRate" | "leases" | "watchers";
   readonly limit: number;
   readonly used: number;
-  /**
-   * For a rate: the milliseconds after which the call may succeed. Waiting doesn't help against other limits.
-   */
+  /** For a rate limit: the milliseconds after which the call may succeed. `undefined` for other limits, where waiting doesn't help. */
   readonly retryMs: number | undefined;
 
   constructor(
@@ -43,9 +41,9 @@ export function toQuotaError(
   message = report.message,
 ): QuotaError | undefined {
   if (report.name !== undefined && report.name !== "quota-exceeded") return undefined;
-  const refusal = parseQuotaDetails(report.details) ?? parseLegacyQuotaError(report.message);
-  if (refusal === undefined) return undefined;
-  const { prefix, user, name: resource, limit, use: used, retryMs } = refusal;
+  const quotaDetails = parseQuotaDetails(report.details) ?? parseLegacyQuotaError(report.message);
+  if (quotaDetails === undefined) return undefined;
+  const { prefix, user, name: resource, limit, use: used, retryMs } = quotaDetails;
   const owner = user === "" ? { prefix, user: undefined } : { prefix: undefined, user };
   return new QuotaError(message, { ...owner, resource, limit, used, retryMs });
 }

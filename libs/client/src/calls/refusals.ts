@@ -28,15 +28,12 @@ export function isBusy(error: unknown): boolean {
   return failure === "too-many-requests" || failure === "too-much-history";
 }
 
-/** Whether a transaction was refused for its size, so that a smaller one may pass. */
+/** Returns whether a transaction was refused for its size, so that a smaller transaction may succeed. */
 export function isOversized(error: unknown): boolean {
   return isRefusal(error, "too-many-operations") || isRefusal(error, "too-large");
 }
 
-/**
- * Returns whether a failed call certainly had no effect. False for the code UNKNOWN, because released
- * gateways report some such failures as definite although the write happened.
- */
+/** Returns whether a failed call certainly had no effect. The result is false for the code UNKNOWN, because some released gateway versions report such failures as definite although the write happened. */
 export function hasHadNoEffect(error: unknown): boolean {
   return error instanceof QuorateError && error.outcome === "definite" && error.code !== "UNKNOWN";
 }

@@ -14,38 +14,37 @@ export interface RetryOptions {
 }
 
 /**
- * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Only for calls
- * that may take effect twice, since an earlier attempt with an unknown outcome may still do so.
+ * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Use this only for idempotent calls, because an earlier attempt with an unknown outcome may still take effect.
  *
  * @param call Gets the number of the attempt, counted from 1.
- * @throws {QuorateError} Any other failure at once, or the last one when the time is over.
+ * @throws {QuorateError} A failure that is not retried, or the last failure when the time limit is reached.
  */
 export async function retryWithBackoff<T>(
   call: (attempts: number) => Promise<T>,
-  { clock, signal, retryForMs: forMs = Infinity, shouldRetry: after = isTemporary }: RetryOptions,
+  { clock, signal, retryForMs = Infinity, shouldRetry = isTemporary }: RetryOptions,
 ): Promise<T> {
-  const deadline = clock.now() + forMs;
-  const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
+  const deadline = clock.now() + retryForMs;
+  const outageWarning = retryForMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await call(attempts);
     } catch (error) {
       const delayMs = retryDelayMs(attempts);
-      if (!after(error) || clock.now() + delayMs >= deadline) throw error;
-      outage?.failed(error);
+      if (!shouldRetry(error) || clock.now() + delayMs >= deadline) throw error;
+      outageWarning?.failed(error);
       await delay(clock, delayMs, signal);
     }
   }
 }
 
-/** Returns whether a later attempt may succeed. */
+/** Returns whether a failure is temporary, so that a later attempt may succeed. */
 export function isTemporary(error: unknown): boolean {
   return (
     error instanceof QuorateError && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED")
   );
 }
 
-/** Waits. Rejects with CANCELLED when the signal is aborted. */
+/** Resolves after `delayMs` milliseconds. Rejects with CANCELLED when the signal is aborted. */
 export function delay(clock: Clock, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {

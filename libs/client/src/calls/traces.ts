@@ -1,8 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { rejectOptions } from "./options";
 
-// Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds
-// the registered context manager and tracer provider, and the span of a context, under these two symbols.
+// This module uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x uses these two symbols. The first holds the registered context manager and tracer provider on `globalThis`. The second is the key of the span within a context.
 const OTEL_API_KEY = Symbol.for("opentelemetry.js.api.1");
 const OTEL_SPAN_KEY = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -28,32 +27,30 @@ export interface SpanStart {
   readonly name: string;
   readonly kind: "client" | "producer" | "consumer";
   readonly attributes: Attributes;
-  /**
-   * A context from another process. It becomes the span's parent, in place of the active span, and its link.
-   */
+  /** A trace context from another process. The new span gets this context as its parent, instead of the active span, and also as a span link. */
   readonly cause?: string | undefined;
 }
 
 /** The numbers of OpenTelemetry's `SpanKind`. */
 const SPAN_KINDS = { client: 2, producer: 3, consumer: 4 } as const;
-const NO_TRACE_ID = "0".repeat(32);
+const INVALID_TRACE_ID = "0".repeat(32);
 
 interface OtelGlobals {
   readonly context?: ContextManager;
   readonly trace?: { getTracer(name: string): { startSpan(name: string, options: object): Span } };
 }
 
-interface Context {
+interface OtelContext {
   getValue(key: symbol): Span | undefined;
-  setValue(key: symbol, value: unknown): Context;
+  setValue(key: symbol, value: unknown): OtelContext;
 }
 
 interface ContextManager {
-  active(): Context;
-  with<T>(context: Context, work: () => T): T;
+  active(): OtelContext;
+  with<T>(context: OtelContext, work: () => T): T;
 }
 
-/** Something that a write has caused, such as an event. */
+/** An object, such as a watch event, that carries the trace context of the write that caused it. */
 export interface Traced {
   /** The W3C trace context of the write, if it was sampled. See {@link inTraceOf}. */
   readonly traceparent?: string | undefined;
@@ -70,10 +67,10 @@ export function traceIdOf(traceparent: string): string {
   return traceparent.slice(3, 35);
 }
 
-/** Returns `undefined` if `observe` throws: a fault of the application's tracer must not fail a call. */
-export function ignoreErrors<T>(observe: () => T): T | undefined {
+/** Calls a tracing function, and returns `undefined` if it throws. A fault in the application's tracer must not fail a call. */
+export function ignoreErrors<T>(tracingCall: () => T): T | undefined {
   try {
-    return observe();
+    return tracingCall();
   } catch {
     return undefined;
   }
@@ -92,11 +89,11 @@ export function activeTraceparent(): string | undefined {
   return traceparentOf(otelGlobals()?.context?.active().getValue(OTEL_SPAN_KEY));
 }
 
-/** Returns `undefined` for the placeholder that OpenTelemetry makes while tracing is suppressed. */
+/** Returns a span's W3C trace context. Returns `undefined` for the placeholder span that OpenTelemetry creates while tracing is suppressed. */
 export function traceparentOf(span: Span | undefined): string | undefined {
   if (span === undefined) return undefined;
   const { traceId, spanId, traceFlags } = span.spanContext();
-  return traceId === NO_TRACE_ID ? undefined : `00-${traceId}-${spanId}-0${traceFlags & 1}`;
+  return traceId === INVALID_TRACE_ID ? undefined : `00-${traceId}-${spanId}-0${traceFlags & 1}`;
 }
 
 export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | undefined {
@@ -109,9 +106,9 @@ export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | 
 }
 
 export function inSpan<T>(span: object, work: () => T): T {
-  const manager = otelGlobals()?.context;
-  const context = ignoreErrors(() => manager?.active().setValue(OTEL_SPAN_KEY, span));
-  return context === undefined ? work() : manager!.with(context, work);
+  const contextManager = otelGlobals()?.context;
+  const context = ignoreErrors(() => contextManager?.active().setValue(OTEL_SPAN_KEY, span));
+  return context === undefined ? work() : contextManager!.with(context, work);
 }
 
 export function inTrace<T>(traceparent: string, work: () => T): T {
@@ -123,33 +120,26 @@ function remoteContext(traceparent: string): SpanContext {
   return { traceId, spanId, traceFlags: Number(isSampled(traceparent)), isRemote: true };
 }
 
-/**
- * Runs `work` in the trace of the write that caused an event: its spans and its calls of a client continue
- * that trace. Without OpenTelemetry, or if the write was not sampled, it only runs `work`.
- */
+/** Runs `work` in the trace of the write that caused an event, so that the spans and client calls of `work` continue that trace. Without OpenTelemetry, or if the write was not sampled, `work` simply runs. */
 export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
   return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
 }
 
 const checkForEachOptions = rejectOptions("forEach", { signal: "Give it to the watch or the informer." });
 
-/**
- * Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends
- * the events.
- */
+/** Calls `handler` for one event after the other, each in the trace of the write that caused the event. If the handler throws, the iteration ends. */
 export async function forEachInTrace<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
-  extra?: unknown,
+  extraArgument?: unknown,
 ): Promise<void> {
-  checkForEachOptions(extra);
-  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak
-  // its context to the next one.
+  checkForEachOptions(extraArgument);
+  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak its context to the handler of the next event.
   const inCallersContext = AsyncLocalStorage.snapshot();
   for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));
 }
 
-/** A span of another process. Like OpenTelemetry's own, it ignores all changes. */
+/** Returns a non-recording span that stands for a span of another process. Like OpenTelemetry's `NonRecordingSpan`, it ignores all changes. */
 function remoteSpan(context: SpanContext): object {
   const returnSpan = (): object => span;
   const span = {

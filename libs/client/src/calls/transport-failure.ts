@@ -13,19 +13,16 @@ import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
 import type { SequenceHeader } from "./write-sequencer";
 
-/**
- * Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large
- * to be sent.
- */
+/** Sends one request to a gateway. This function never throws: every failure is passed to `settle`, even if the request is too large to be sent. */
 export function sendAttempt(
   transport: Pick<Transport, "request">,
-  { subject, payload, timeoutMs, headers, isWrite = false, sequenceHeader: stamp }: AttemptRequest,
+  { subject, payload, timeoutMs, headers, isWrite = false, sequenceHeader }: AttemptRequest,
   settle: (result: AttemptResult) => void,
 ): void {
   try {
     const options: InstanceRequestOptions = {
       timeoutMs,
-      headers: attemptHeaders(headers, timeoutMs, stamp),
+      headers: attemptHeaders(headers, timeoutMs, sequenceHeader),
       isWrite,
     };
     transport.request(subject, payload, options, (result) => settle(toAttemptResult(result, subject)));
@@ -49,7 +46,7 @@ function attemptHeaders(
   return headers;
 }
 
-/** Returns the result that a gateway would give for a request which it refuses. */
+/** Builds an error response in the same form as a gateway's refusal of a request. */
 export function errorResult(code: QuorateErrorCode, message: string): RequestResult {
   const headers = serviceErrorHeaders({ code: statusOfCode(code), message, unknownOutcome: false });
   return { kind: "answer", payload: EMPTY_BYTES, headers };
@@ -57,9 +54,9 @@ export function errorResult(code: QuorateErrorCode, message: string): RequestRes
 
 /** Sends requests to the cluster's services. */
 export interface Requests extends Pick<Transport, "request"> {
-  /** Counts the subscriptions of this connection that the broker has refused at its limit. */
+  /** The number of this connection's subscriptions that the broker has refused because `max_subscriptions` was reached. */
   readonly refusedSubscriptions?: number;
-  /** Set if this connection can't get all events of a watch. */
+  /** The reason why this connection can't receive all events of a watch, or `undefined` if it can. */
   readonly whyWatchesFail?: string | undefined;
 }
 
@@ -77,13 +74,13 @@ export interface AttemptRequest {
 export const SUBSCRIPTION_LIMIT_TEXT = "maximum subscriptions exceeded";
 export const SUBSCRIPTION_REFUSED = `the broker has refused a subscription: ${SUBSCRIPTION_LIMIT_TEXT}. Raise max_subscriptions of the broker, the account or the user`;
 
-/** JetStream's acknowledgement of a message, or its refusal, with the name of the stream. */
+/** Matches a JetStream publish acknowledgement or error, and captures the name of the stream. */
 const JETSTREAM_ACK = /^\{(?:"error":\{.*\},)?"stream": ?"([^"]+)",(?:"domain":"[^"]*",)? ?"seq": ?\d/;
 const JETSTREAM_ACK_BYTES_MAX = 1024;
 /** The first byte of a JSON object. No protobuf message starts with it. */
 const OPENING_BRACE = 0x7b;
 
-/** Returns the name of the JetStream stream that has answered in place of a service, if one has. */
+/** Returns the name of the JetStream stream that answered a request in place of the cluster, if any. That happens if a stream's subjects cover the cluster's subjects or inboxes. */
 export function findInterceptingStream(result: RequestResult): string | undefined {
   if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
   return JETSTREAM_ACK.exec(decodeUtf8(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
@@ -91,21 +88,21 @@ export function findInterceptingStream(result: RequestResult): string | undefine
 
 /** Converts the result of a transport request, including errors in the headers of a response. */
 export function toAttemptResult(result: RequestResult, subject?: string): AttemptResult {
-  const converted = convertResult(result, subject);
-  if (converted.kind === "ok" || !("brokerError" in result)) return converted;
-  if (converted.message.includes(result.brokerError)) return converted;
-  return { ...converted, message: `${converted.message} (the broker's last error: ${result.brokerError})` };
+  const attemptResult = convertResult(result, subject);
+  if (attemptResult.kind === "ok" || !("brokerError" in result)) return attemptResult;
+  if (attemptResult.message.includes(result.brokerError)) return attemptResult;
+  return { ...attemptResult, message: `${attemptResult.message} (the broker's last error: ${result.brokerError})` };
 }
 
 function convertResult(result: RequestResult, subject: string | undefined): AttemptResult {
   switch (result.kind) {
     case "answer": {
-      const stream = findInterceptingStream(result);
-      if (stream !== undefined) {
+      const interceptingStream = findInterceptingStream(result);
+      if (interceptingStream !== undefined) {
         const message =
-          `Cannot read the answer: the JetStream stream "${stream}" has answered first, because it covers the cluster's subjects or inboxes. ` +
+          `Cannot read the answer: the JetStream stream "${interceptingStream}" has answered first, because it covers the cluster's subjects or inboxes. ` +
           "Take those out of the stream's subjects";
-        return failedAttempt("INTERNAL", message, true); // the service has got the request too
+        return failedAttempt("INTERNAL", message, true); // the outcome is unknown, because the cluster has received the request too
       }
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };

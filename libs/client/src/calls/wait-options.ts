@@ -1,7 +1,7 @@
 import { MILLISECONDS, SIGNAL, type OptionsOf } from "./options";
 
 export const WAIT_OPTIONS = {
-  /** Ends the wait. A contender for a lock or a leadership then deletes its key. */
+  /** Cancels the wait. If the caller was waiting for a lock or to win an election, its key is then deleted. */
   signal: SIGNAL,
   /** Milliseconds after which the wait ends with DEADLINE_EXCEEDED. Default: no limit. */
   timeoutMs: MILLISECONDS,
