@@ -34,13 +34,16 @@ import { ScaleIn } from "./membership/scale-in";
 import { parsePodName, readReplicas } from "./membership/stateful-set";
 import { restartProcess } from "./lifecycle/restart-process";
 
-/** Another service in the same process. */
+/** A service that runs in the same process as the raft-node, and that the raft-node stops at shutdown. */
 export interface StoppableService {
-  /** Resolves once it has stopped. */
+  /** Stops the service. The promise resolves once the service has stopped. */
   stop(): Promise<void>;
 }
 
-/** The result of the lifecycle: the decision to run, and the host that reached it. */
+/**
+ * The result of the start-up lifecycle, which decides how a member starts (such as bootstrap, join or
+ * restart): the decision to run, and the `NodeHost` that gave the lifecycle its disk and network.
+ */
 interface LifecycleResult {
   readonly host: NodeHost;
   readonly run: Run;
@@ -48,23 +51,30 @@ interface LifecycleResult {
 
 export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quarantined"> {
   /**
-   * `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now.
+   * Set by `quorate member`, which has already run the start-up lifecycle in order to start its broker.
+   * Default: `NodeProcess` runs the lifecycle itself.
    */
   readonly lifecycleResult?: LifecycleResult;
   readonly logger: Logger;
   readonly tracing: Tracing;
-  /** Carries some of the messages without the broker. */
+  /** Provides direct connections between processes, which carry some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
   /**
-   * Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An
-   * error ends the process.
+   * Starts the services that depend on the raft-node: the member's watch fan-out and gateway. These services
+   * are stopped before the raft-node. If they fail to start, the process exits.
    */
   readonly startDependents?: (node: RunningNode) => Promise<StoppableService>;
-  /** The broker of `quorate member`, which the node needs. It runs already, and is stopped last. */
+  /**
+   * The broker of `quorate member`. It is started before the raft-node, which needs it, and stopped after the
+   * raft-node.
+   */
   readonly broker?: StoppableService;
 }
 
-/** How long a member that has fenced itself may take to tell the others, in milliseconds. */
+/**
+ * How long a member that has fenced itself (stopped voting and serving) may spend notifying the other members
+ * before it exits or restarts, in milliseconds.
+ */
 const ANNOUNCE_TIMEOUT_MS = 5000;
 
 /**
@@ -72,16 +82,19 @@ const ANNOUNCE_TIMEOUT_MS = 5000;
  * when its data or its memory can't be trusted any more. See {@link EXIT}.
  */
 export class NodeProcess {
-  /** The options as the lifecycle has resolved them. Set before the data are opened. */
+  /**
+   * The options, completed with the ids that the start-up lifecycle has determined. Set before the databases
+   * are opened.
+   */
   #resolvedOptions: NodeOptions | undefined;
-  #running: RunningNode | undefined;
+  #runningNode: RunningNode | undefined;
   #scaleIn: ScaleIn | undefined;
-  #dependents: StoppableService | undefined;
+  #dependentServices: StoppableService | undefined;
   #httpServer: ProbeServer | undefined;
   #isStopping = false;
-  #isFencing = false;
+  #isFencingOrRestarting = false;
   /** Tells the other members of corruption that is found before the node is up. */
-  #announce: ((why: string) => Promise<void>) | undefined;
+  #announceCorruption: ((why: string) => Promise<void>) | undefined;
 
   constructor(
     private readonly options: ParsedNodeOptions,
@@ -103,65 +116,65 @@ export class NodeProcess {
       // In `quorate member` the node has no addresses for them, and the gateway serves them.
       this.#httpServer = await ProbeServer.listen(probeServerOptions(options), {
         logger,
-        ready: this.#readiness(),
+        ready: this.#createReadinessChecks(),
         live: [
           {
             name: "threads",
-            run: (verdict) => (this.#running ? this.#running.threadCheck.run(verdict) : verdict(undefined)),
+            run: (reportVerdict) => (this.#runningNode ? this.#runningNode.threadCheck.run(reportVerdict) : reportVerdict(undefined)),
           },
         ],
-        registry: createEndpointMetrics(() => this.#running),
+        registry: createEndpointMetrics(() => this.#runningNode),
       });
-      loadEngine(); // before the threads, which then neither choose nor compile it
+      loadEngine(); // once, so that no worker thread has to choose or compile the storage engine
       repairOverlaidData(options.dataDir, logger);
       const { host, run } = this.dependencies.lifecycleResult ?? (await this.#runLifecycle());
       const resolvedOptions = resolveNodeOptions(options, run);
       this.#resolvedOptions = resolvedOptions;
-      this.#running = await startNode(resolvedOptions, {
+      this.#runningNode = await startNode(resolvedOptions, {
         logger,
         tracer: tracing.tracer,
         directLink,
         host,
         quarantined,
-        failed: (what, error) => {
+        failed: (threadName, error) => {
           if (isCorruption(error))
-            this.#onCorruption({ part: what === "applier" ? "state" : "log", why: error.message });
-          else this.#die(`the ${what} thread ended`, error);
+            this.#onCorruption({ part: threadName === "applier" ? "state" : "log", why: error.message });
+          else this.#die(`the ${threadName} thread ended`, error);
         },
-        logRead: (announce) => {
-          this.#announce = announce;
+        logRead: (announceCorruption) => {
+          this.#announceCorruption = announceCorruption;
         },
         onCorrupt: (corruption) => this.#onCorruption(corruption),
         removed: (why) => void this.#exitAfterRemoval(why),
         outdated: (why) => this.#exitOutdated(why),
-        rolledBack: () => void this.#retire({ state: "rolled-back" }),
+        rolledBack: () => void this.#retireDataAndRestart({ state: "rolled-back" }),
         restart: () => {
           if (this.#isStopping) return;
           logger.warn("this member starts again, because of quorate recover or a failover");
           void this.#restart();
         },
-        refused: (text) => {
-          logger.error(`ending: ${text}`);
+        refused: (reason) => {
+          logger.error(`ending: ${reason}`);
           void this.#shutDown(EXIT.dataDirectory);
         },
         denied: (error) => this.denied(error),
       });
-      if (this.#isFencing) return; // the process ends once the other members have been told
+      if (this.#isFencingOrRestarting) return; // the process exits after notifying the other members
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other initial members
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
         member: hexId(resolvedOptions.memberId),
         cluster: resolvedOptions.cluster,
         dataDir: options.dataDir,
-        incarnation: this.#running.incarnation,
+        incarnation: this.#runningNode.incarnation,
         formats: FORMATS,
       });
-      this.#logAdvice(resolvedOptions, this.#running);
+      this.#logAdvice(resolvedOptions, this.#runningNode);
       if (!this.#isStopping) await host.recordRunning(run);
-      if (!this.#isStopping) this.#scaleIn = this.#startScaleIn(this.#running);
-      if (!this.#isStopping) this.#dependents = await startDependents?.(this.#running);
+      if (!this.#isStopping) this.#scaleIn = this.#startScaleIn(this.#runningNode);
+      if (!this.#isStopping) this.#dependentServices = await startDependents?.(this.#runningNode);
     } catch (error) {
-      if (this.#isFencing) return;
+      if (this.#isFencingOrRestarting) return;
       return this.#failStart(asError(error));
     }
     if (this.#isStopping) await this.#stopAll();
@@ -189,14 +202,20 @@ export class NodeProcess {
     });
   }
 
-  /** The member's id for logs and fence markers. Corruption may be found before the id is known. */
+  /**
+   * The member's id as shown in logs and in the fence marker file. It is "unknown" if corruption is found
+   * before the id is known.
+   */
   get #displayId(): string {
     const ids =
       this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
     return ids === undefined ? "unknown" : hexId(ids.memberId);
   }
 
-  /** Logs advice about the setup. It runs in the background, because it sends requests to brokers. */
+  /**
+   * Logs warnings about the configuration, each with its remedy. The checks run in the background, because
+   * they send requests to brokers.
+   */
   #logAdvice(options: NodeOptions, node: RunningNode): void {
     const { logger } = this.dependencies;
     void collectStartAdvice(options, node.status()).then((advice) => {
@@ -215,64 +234,67 @@ export class NodeProcess {
   }
 
   /** Stops everything in order, and ends the process. A second call does nothing. */
-  async #shutDown(code: number): Promise<void> {
+  async #shutDown(exitCode: number): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
     await this.#stopAll();
     await this.dependencies.tracing.shutdown();
-    process.exit(code);
+    process.exit(exitCode);
   }
 
   async #stopAll(): Promise<void> {
-    this.#running?.announceStop();
-    await this.#dependents?.stop();
+    this.#runningNode?.announceStop();
+    await this.#dependentServices?.stop();
     await this.#scaleIn?.[Symbol.asyncDispose]();
-    await this.#running?.stop();
+    await this.#runningNode?.stop();
     await this.dependencies.broker?.stop();
     await this.#httpServer?.[Symbol.asyncDispose]();
   }
 
-  /** Returns the checks of this process, and those of the member once it runs. */
-  #readiness(): HealthCheck[] {
-    const names = ["broker_connection", "serving", "caught_up", "disk"];
-    const checks = (): readonly HealthCheck[] => {
-      const { broker, member = [] } = this.#running?.readiness ?? {};
-      return broker === undefined ? [] : [broker, ...member, this.#running!.diskCheck];
+  /**
+   * Returns the readiness checks. The checks that need the raft-node fail with "starting" until the raft-node
+   * runs.
+   */
+  #createReadinessChecks(): HealthCheck[] {
+    const nodeCheckNames = ["broker_connection", "serving", "caught_up", "disk"];
+    const currentNodeChecks = (): readonly HealthCheck[] => {
+      const { broker: brokerCheck, member: memberChecks = [] } = this.#runningNode?.readiness ?? {};
+      return brokerCheck === undefined ? [] : [brokerCheck, ...memberChecks, this.#runningNode!.diskCheck];
     };
     return [
       synchronousCheck("not_stopping", () => (this.#isStopping ? "this process ends" : undefined)),
-      ...names.map((name): HealthCheck => ({
+      ...nodeCheckNames.map((name): HealthCheck => ({
         name,
-        run: (verdict) => {
-          const check = checks().find((candidate) => candidate.name === name);
-          if (check === undefined) verdict("this process is starting");
-          else check.run(verdict);
+        run: (reportVerdict) => {
+          const check = currentNodeChecks().find((candidate) => candidate.name === name);
+          if (check === undefined) reportVerdict("this process is starting");
+          else check.run(reportVerdict);
         },
       })),
     ];
   }
 
   /**
-   * Ends the process after the removal of this member. One that healing has replaced comes back under a new
-   * id.
+   * Ends the process after this member was removed from the cluster. With `--auto-heal`, the member first
+   * asks the leader whether it may rejoin under a new id, and restarts if so.
    */
   async #exitAfterRemoval(why: string): Promise<void> {
     if (this.#isStopping) return;
     const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#resolvedOptions!;
-    const request = {
+    const rejoinRequest = {
       id: randomBytes(8).readBigUInt64BE() | 1n,
       formerId: memberId,
       clusterId,
       requestedRole,
     };
-    const applicant = toApplicant(this.options, request);
-    const verdict = autoHeal
-      ? await this.#running?.requestFromLeader({ kind: "admit", applicant, isTrial: true }, Infinity)
+    const applicant = toApplicant(this.options, rejoinRequest);
+    const rejoinVerdict = autoHeal
+      ? await this.#runningNode?.requestFromLeader({ kind: "admit", applicant, isTrial: true }, Infinity)
       : undefined;
     if (this.#isStopping) return;
-    if (verdict?.kind === "granted") return await this.#retire({ state: "removed" });
-    if (verdict !== undefined)
-      this.dependencies.logger.error(`this member does not come back: ${verdict.why}`);
+    if (rejoinVerdict?.kind === "granted") return await this.#retireDataAndRestart({ state: "removed" });
+    if (rejoinVerdict !== undefined)
+      this.dependencies.logger.error(`this member does not come back: ${rejoinVerdict.why}`);
     this.dependencies.logger.error(
       "ending: the cluster has removed this member, and its id is never used again. The cluster does not need its data directory: " +
         "delete it once you have checked that the other members serve all your data. If the other members are lost, --force-new-cluster can use this directory",
@@ -282,33 +304,34 @@ export class NodeProcess {
   }
 
   /**
-   * Gives up data that are intact, but that this member must not vote with. The next start heals, or tells
-   * the operator what to do.
+   * Marks this member's data as retired, and restarts. Retired data are intact, but the member must not vote
+   * with them, for example after a removal or a rollback. The next start heals the member, or tells the
+   * operator what to do.
    */
-  async #retire(cause: RetirementCause): Promise<void> {
-    if (this.#isFencing) return;
-    this.#isFencing = true;
+  async #retireDataAndRestart(cause: RetirementCause): Promise<void> {
+    if (this.#isFencingOrRestarting) return;
+    this.#isFencingOrRestarting = true;
     this.#isStopping = true;
     const { dataDir, clusterId } = this.#resolvedOptions!;
     const { logger } = this.dependencies;
     logger.warn(`this member stops voting: ${retirementText(cause)}`);
-    const announced = this.#running?.retire(cause.state === "diverged").catch(() => undefined);
+    const peersNotified = this.#runningNode?.retire(cause.state === "diverged").catch(() => undefined);
     try {
       changeRecord(dataDir, (record) => markRetired(record, cause, clusterId));
     } catch (error) {
       logger.error("ending: the record of this member could not be written", { error: asError(error) });
       process.exit(EXIT.storageFailed);
     }
-    await Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]);
+    await Promise.race([peersNotified, pause(ANNOUNCE_TIMEOUT_MS)]);
     await this.#restart();
   }
 
   /**
-   * Starts again in the same process. If that is not possible, the process ends with a code after which a
-   * supervisor starts it.
+   * Restarts the program within the same process. If that is not possible, the process exits with a code that
+   * makes a supervisor restart it.
    */
   async #restart(): Promise<never> {
-    this.#isFencing = true;
+    this.#isFencingOrRestarting = true;
     this.#isStopping = true;
     try {
       await this.dependencies.broker?.stop();
@@ -327,33 +350,34 @@ export class NodeProcess {
   }
 
   /**
-   * Fences this member and exits after corruption was found. The fence is written before anything else, so
-   * that after a restart the member neither serves the corrupt data nor votes with them.
+   * Fences this member and exits after corruption was found. The fence marker file is written first, so that
+   * after a restart the member neither serves the corrupt data nor votes with them.
    */
   #onCorruption({ part, why }: DetectedCorruption): void {
-    if (this.#isFencing) return;
-    this.#isFencing = true;
+    if (this.#isFencingOrRestarting) return;
+    this.#isFencingOrRestarting = true;
     this.#isStopping = true;
-    const marker = this.#fence({ part, why }, this.#running?.isOnlyCopy() ?? false);
+    const marker = this.#writeFenceMarker({ part, why }, this.#runningNode?.isOnlyCopy() ?? false);
     const { dataDir } = this.options;
-    const text =
+    const logMessage =
       this.options.autoHeal && !marker.isOnlyCopy
         ? `the data are corrupt: ${why}`
         : `ending: ${explainFence(dataDir, marker)}`;
-    this.dependencies.logger.error(text, {
+    this.dependencies.logger.error(logMessage, {
       member: this.#displayId,
       part,
     });
-    const announced = this.#running?.leaveAfterCorruption(why) ?? this.#announce?.(why) ?? Promise.resolve();
-    const end = (): Promise<never> => this.#healOrExit(EXIT.fenced);
-    Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]).then(end, end);
+    const peersNotified = this.#runningNode?.leaveAfterCorruption(why) ?? this.#announceCorruption?.(why) ?? Promise.resolve();
+    const healOrExit = (): Promise<never> => this.#healOrExit(EXIT.fenced);
+    Promise.race([peersNotified, pause(ANNOUNCE_TIMEOUT_MS)]).then(healOrExit, healOrExit);
   }
 
   /**
-   * Restarts with `--auto-heal` if a fence was written, because the next start finds it and heals. Otherwise
-   * exits: without a fence a restart would only fail in the same way.
+   * Restarts the member if `--auto-heal` is on and a fence marker file was written, because the next start
+   * finds the marker and heals. Otherwise exits: without the marker, a restart would only fail in the same
+   * way.
    */
-  async #healOrExit(code: number): Promise<never> {
+  async #healOrExit(exitCode: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
       if (autoHeal && readFence(dataDir)?.isOnlyCopy === false) {
@@ -363,17 +387,17 @@ export class NodeProcess {
     } catch (error) {
       this.dependencies.logger.error("cannot start again", { error: asError(error) });
     }
-    process.exit(code);
+    process.exit(exitCode);
   }
 
   /**
    * Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one,
    * and the process must exit in any case.
    */
-  #fence({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
+  #writeFenceMarker({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
-    const at = new Date().toISOString();
-    const marker: FenceMarker = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
+    const fencedAt = new Date().toISOString();
+    const marker: FenceMarker = { part, why, at: fencedAt, memberName: name, memberId: this.#displayId, isOnlyCopy };
     try {
       writeFence(dataDir, marker);
     } catch (error) {
@@ -390,34 +414,34 @@ export class NodeProcess {
    * sense.
    */
   async #failStart(error: Error): Promise<never> {
-    // A state that can't be opened is fenced like one that fails later. Both can be fetched from another
-    // member.
+    // Corruption that prevents opening the state is fenced like corruption that is found later. In both cases
+    // the data can be fetched from another member.
     if (error instanceof CorruptStateError)
-      this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
+      this.#writeFenceMarker({ part: "state", why: error.message }, error.isOnlyCopy);
     else if (this.options.autoHeal && isCorruption(error))
-      this.#fence({ part: "log", why: error.message }, error instanceof OnlyCopyError);
+      this.#writeFenceMarker({ part: "log", why: error.message }, error instanceof OnlyCopyError);
     if (isDiskFull(error)) deleteBallast(this.options.dataDir, this.dependencies.logger);
     this.dependencies.logger.error(`cannot start: ${explainError(error)}`, {
       code: (error as { code?: string }).code,
     });
     if (!isCorruption(error)) process.exit(startExitCode(error));
-    this.#isFencing = true;
+    this.#isFencingOrRestarting = true;
     this.#isStopping = true;
     return this.#healOrExit(startExitCode(error));
   }
 
   /** Ends a running process after an error. */
-  #die(what: string, error: Error): void {
-    if (this.#isFencing) return; // the process is ending, and must still tell the other members
+  #die(cause: string, error: Error): void {
+    if (this.#isFencingOrRestarting) return; // the process is already ending, and must first notify the other members
     if (error instanceof DivergedError)
-      return void this.#retire({ state: "diverged", fromIndex: error.fromIndex });
+      return void this.#retireDataAndRestart({ state: "diverged", fromIndex: error.fromIndex });
     if (isCorruption(error)) return this.#onCorruption({ part: "state", why: error.message });
     const { logger } = this.dependencies;
     if (isBuildTooOld(error)) {
       logger.error(`ending: this build is too old for its cluster: ${error.message}`);
       process.exit(EXIT.unsupportedVersion);
     }
-    const { text, code } = describeFatalError(what, error);
+    const { text, code } = describeFatalError(cause, error);
     logger.error(`ending: ${text}`, { error });
     process.exit(code);
   }

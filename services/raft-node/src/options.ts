@@ -47,7 +47,10 @@ import {
 export interface NodeOptions extends ParsedNodeOptions {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /** The lineage from the member's record, without the cluster id. Default: no nonce and no ancestors. */
+  /**
+   * The cluster's lineage (its identity, with those of the clusters that it replaces) as stored in the
+   * member's record, without the cluster id. Default: no nonce and no ancestors.
+   */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -55,7 +58,9 @@ export interface NodeOptions extends ParsedNodeOptions {
 export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSettings, Partial<StartSettings> {
   readonly name: string;
   readonly cluster: ClusterName;
+  /** The ids from `--member-id` and `--cluster-id`, if these flags are set. */
   readonly givenIds?: Flags["explicitIds"];
+  /** The value of `--join`: a member without data adds itself to the running cluster. */
   readonly mustJoin: boolean;
   readonly dataDir: string;
   readonly initialCluster: readonly InitialMember[];
@@ -67,7 +72,10 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly forceNewCluster: boolean;
   /** True if the raft-node runs inside `quorate member`, whose broker rejects former members. */
   readonly isInMember?: boolean;
-  /** The entry whose failing requests the operator voids. See `apply/`. */
+  /**
+   * The log index from `--void-entry`: those requests of this entry that can't be applied are dropped. See
+   * `apply/`.
+   */
   readonly voidEntry?: number | undefined;
   readonly clientUrls: readonly string[];
   /** The advertised peer URLs. If there are none, the member list shows the URLs of the brokers. */
@@ -92,13 +100,19 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly leaderPriority: number;
   readonly standby: boolean;
   readonly witness?: string | undefined;
-  /** What this member asks to be if the cluster has no member of its name. */
+  /** The role that this member requests when it joins a cluster that has no member of its name. */
   readonly requestedRole: RequestedRole;
   readonly brokerWaitMs: number;
-  /** How many applied log entries, and bytes of them, are kept for followers that lag. See `RaftOptions`. */
+  /**
+   * The number of applied log entries, and their total size, to keep for lagging followers. See
+   * `RaftOptions`.
+   */
   readonly logKeepEntries: number;
   readonly logKeepBytes: number;
-  /** When the anchor file is synced. "strict": before each acknowledgement. */
+  /**
+   * When the anchor file, which records where the log ends, is synced to disk. "strict": before each
+   * acknowledgement. "lagging": shortly afterwards.
+   */
   readonly anchor: "lagging" | "strict";
   readonly snapshotBytesPerSecond: number;
   /** The size of the ballast file, which reserves disk space. 0: no file. */
@@ -106,32 +120,35 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   /** How often the leader compares the hashes of all members. `undefined`: never. */
   readonly corruptCheckMs: number | undefined;
   readonly initialCorruptCheck: "on" | "off";
-  /** The time in which the scrub reads all data once. `undefined`: no scrub. */
+  /**
+   * The time in which the background scrub reads all data on disk once, to detect corruption. `undefined`: no
+   * scrub.
+   */
   readonly scrubIntervalMs: number | undefined;
   /** The URLs of the health and metrics endpoints. Empty: they are not served. */
   readonly listenMetricsUrls: readonly string[];
 }
 
 /**
- * etcd's default is 2 GiB, and most users raise it to 8 GiB, above which its store gets slow. This store does
- * not, so 8 GiB is the default.
+ * The default storage quota. etcd's default is 2 GiB, and most users raise it to 8 GiB, above which etcd gets
+ * slow. Quorate's store has no such slowdown, so its default is 8 GiB.
  */
 const DEFAULT_QUOTA_BYTES = 8 * 1024 ** 3;
 
-const hexId = matching(/[0-9a-fA-F]{1,16}/, "1 to 16 hexadecimal digits, not 0");
-const initialMember = matching(
+const hexIdSchema = matching(/[0-9a-fA-F]{1,16}/, "1 to 16 hexadecimal digits, not 0");
+const initialMemberSchema = matching(
   /[A-Za-z0-9_.-]{1,64}(?:=(?:[0-9a-fA-F]{1,16}|https?:\/\/[^\s=/]+:\d+))?/,
   "NAME, NAME=PEER_URL or NAME=ID, with a name of letters, digits, _, . and -",
 );
 /**
- * The schema of `--join`. In `quorate member` that flag takes peer URLs. On shared brokers these are only
- * names, so any URL means true.
+ * The schema of `--join`. In `quorate member` this flag takes peer URLs. A separate raft-node reaches its
+ * peers through shared brokers and needs no URL, so it reads any URL as true.
  */
-const joinValue = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
+const joinFlagSchema = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
   (value) => value !== "false" && value !== "0",
 );
 
-/** The options that `quorate member` has under the same names. */
+/** The settings that `quorate raft-node` and `quorate member` both accept, under the same names. */
 export const NODE_SETTINGS = {
   ...START_SETTINGS,
   quotaBackendBytes: {
@@ -293,11 +310,11 @@ const NODE_OPTIONS = {
   },
   ...BROKER_OPTIONS,
   initialCluster: {
-    schema: listOf(initialMember).optional(),
+    schema: listOf(initialMemberSchema).optional(),
     description: "All initial members, the same for each of them; this member alone unless given",
   },
   join: {
-    schema: joinValue.optional(),
+    schema: joinFlagSchema.optional(),
     preset: "true",
     description:
       "In place of --initial-cluster: without data, this member adds itself to the cluster that runs on the brokers. Its members need --auto-heal, and --join turns it on for this member",
@@ -308,11 +325,11 @@ const NODE_OPTIONS = {
       "What an empty data directory means: bootstrap a new cluster (new, the default), or join a running cluster to which this member was added (existing, or join). With --member-id, existing is the default, and means lost data",
   },
   memberId: {
-    schema: hexId.optional(),
+    schema: hexIdSchema.optional(),
     description:
       "Id of this member, with --cluster-id and NAME=ID in --initial-cluster. Unless given, a raft-node makes its ids itself, or reads them from its data",
   },
-  clusterId: { schema: hexId.optional(), description: "Id of the cluster, with --member-id" },
+  clusterId: { schema: hexIdSchema.optional(), description: "Id of the cluster, with --member-id" },
   forceNewCluster: {
     schema: onOrOff(),
     description:
@@ -344,7 +361,7 @@ const NODE_OPTIONS = {
   ...LOG_OPTIONS,
 } as const;
 
-const parse = defineOptions({
+const parseFlags = defineOptions({
   name: "quorate raft-node",
   description: "One member of a Quorate cluster: its Raft log and its copy of the state.",
   version: QUORATE_VERSION,
@@ -354,11 +371,11 @@ const parse = defineOptions({
     ...checkLogOutputs(options.logOutputs),
     ...checkNodeSettings(options),
     ...checkStartSettings(options),
-    ...(options.memberId === undefined ? checkNames(options) : checkIds(options.memberId, options)),
+    ...(options.memberId === undefined ? checkInitialClusterByNames(options) : checkInitialClusterByIds(options.memberId, options)),
   ],
 });
 
-function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
+function checkInitialClusterByNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
   const { name, cluster, initialCluster = [name], initialClusterState: state = "new" } = options;
   if (options.clusterId !== undefined || initialCluster.some(hasGivenId))
     return [
@@ -382,15 +399,15 @@ function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
   return checkOmittedMembers(options.initialClusterWithout, initialMembers);
 }
 
-function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
+function checkInitialClusterByIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
   const problems: string[] = [];
-  const ids = parseInitialMembers(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
+  const initialMemberIds = parseInitialMembers(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
   if (parseHexId(memberId) === 0n) problems.push("--member-id must not be 0");
   if (options.clusterId === undefined) problems.push("--cluster-id is required with --member-id");
   if (options.initialClusterWithout !== undefined)
     problems.push("--initial-cluster-without needs initial members without --member-id");
-  if (new Set(ids).size < ids.length) problems.push("--initial-cluster names one id twice");
-  const isInitialMember = ids.includes(parseHexId(memberId) as MemberId);
+  if (new Set(initialMemberIds).size < initialMemberIds.length) problems.push("--initial-cluster names one id twice");
+  const isInitialMember = initialMemberIds.includes(parseHexId(memberId) as MemberId);
   if (options.initialClusterState === "join") {
     if (isInitialMember)
       problems.push("--initial-cluster names this member, which joins: it cannot be among the first");
@@ -405,15 +422,15 @@ function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): st
  * @throws {InformationRequest} for `--help` and `--version`.
  */
 export function parseNodeOptions(argv: readonly string[], env: Environment): ParsedNodeOptions {
-  const { memberId, clusterId, ...parsed } = parse(argv, env);
+  const { memberId, clusterId, ...parsed } = parseFlags(argv, env);
   const { name, cluster, peerUrls, join: mustJoin = false } = parsed;
   const givenIds =
     memberId === undefined
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
-  const state = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
+  const clusterState = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
   const initialCluster = parseInitialMembers(
-    parsed.initialCluster ?? (state === "new" ? [name] : []),
+    parsed.initialCluster ?? (clusterState === "new" ? [name] : []),
     cluster,
   );
   return {
@@ -422,9 +439,9 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Par
     givenIds,
     mustJoin,
     initialCluster,
-    initialClusterState: state,
+    initialClusterState: clusterState,
     autoHeal: parsed.autoHeal || mustJoin,
-    // With ids in its flags, a standby that a person has removed does not add itself again.
+    // If the ids are given as flags, a standby that an operator has removed must not add itself again.
     requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(parsed) : "return",
     cluster: parseClusterName(cluster),
     listenMetricsUrls: parsed.listenMetricsUrls ?? [],
@@ -432,9 +449,9 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Par
     peerUrls: peerUrls ?? initialCluster.find((initialMember) => initialMember.name === name)?.peerUrls ?? [],
   };
 }
-parseNodeOptions.variables = parse.variables;
+parseNodeOptions.variables = parseFlags.variables;
 
-/** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
+/** Validates the {@link NODE_SETTINGS}, and returns one error message for each invalid setting. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
   const isValidDuration = (parseDurationMs(settings.autoHealAfter) ?? 0) >= INTERVAL_MS_MIN;
   const problems = isValidDuration ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
@@ -453,8 +470,8 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
 }
 
 /**
- * Returns the peer URLs for the member list. Members talk through the broker, so its address is shown if they
- * have no peer URL. Credentials are left out.
+ * Returns the peer URLs for the member list. Members communicate through the broker, so a member without a
+ * peer URL shows the broker's address, without credentials.
  */
 export function peerUrlsForMemberList({
   peerUrls,
@@ -463,7 +480,10 @@ export function peerUrlsForMemberList({
   return peerUrls.length > 0 ? peerUrls : natsUrl.map((url) => splitLogin(url).address);
 }
 
-/** Reads the settings for size, history and checks as etcd does, except for the default quota. */
+/**
+ * Parses the settings for the quota, compaction, log retention and corruption checks. They mean the same as
+ * in etcd, except for the default quota.
+ */
 export function parseStoreOptions(
   settings: NodeSettings,
 ): Pick<
@@ -488,18 +508,18 @@ export function parseStoreOptions(
 
 function readAutoCompaction(settings: NodeSettings): ReturnType<typeof parseAutoCompaction> {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
-  const isSpace = retention === undefined && settings.defaultAutoCompactionMode === "space";
-  return parseAutoCompaction(mode ?? (isSpace ? "space" : "periodic"), retention);
+  const defaultsToSpaceMode = retention === undefined && settings.defaultAutoCompactionMode === "space";
+  return parseAutoCompaction(mode ?? (defaultsToSpaceMode ? "space" : "periodic"), retention);
 }
 
 const INTERVAL_MS_MIN = 1000;
 
 /**
- * Parses an interval, and raises it to the minimum.
+ * Parses an interval such as "30m" into milliseconds, and clamps it to at least `INTERVAL_MS_MIN`.
  *
  * @returns `undefined` for "0", which means never.
  */
 function parseIntervalMs(duration: string): number | undefined {
-  const everyMs = parseDurationMs(duration) ?? 0;
-  return everyMs === 0 ? undefined : Math.max(INTERVAL_MS_MIN, everyMs);
+  const intervalMs = parseDurationMs(duration) ?? 0;
+  return intervalMs === 0 ? undefined : Math.max(INTERVAL_MS_MIN, intervalMs);
 }

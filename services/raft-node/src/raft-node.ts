@@ -48,13 +48,14 @@ import { NodeWitness, type NodeWitnessDependencies } from "./witness/node-witnes
 import { NodeParts, type NodePart, type NodeReport, type HandlingAllReports } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
-  /** How fast a snapshot is fetched. */
+  /** The rate limit for fetching a snapshot from another member. */
   readonly snapshotBytesPerSecondMax: number;
+  /** The flow-control window of a snapshot fetch, in chunks. */
   readonly snapshotWindowChunks: number;
   readonly quota: QuotaOptions;
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
   readonly leaseCheckpointMs?: number | undefined;
-  /** Default: any number of leases. */
+  /** Limits on the number of leases. Default: no limit. */
   readonly leases?: LeaseLimitOptions;
   readonly integrity: {
     /** How often the leader compares HashKV of all members, in milliseconds. `undefined`: never. */
@@ -63,7 +64,7 @@ export interface RaftNodeOptions extends ConsensusOptions {
     readonly initialCorruptCheck: boolean;
   };
   readonly healing: Pick<HealerOptions, "spareAfterMs" | "replacementsPerHourMax" | "initialMembers">;
-  /** Whether this member comes back by itself after it was replaced. */
+  /** Whether this member rejoins the cluster automatically after it was replaced. */
   readonly autoHeal: boolean;
   /** This member's site and leader priority. Default: no site, and the usual priority. */
   readonly placement?: Placement | undefined;
@@ -71,9 +72,12 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly witness?: string | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
-  /** The unsafe options of this start. The status shows them until the next start. */
+  /**
+   * The unsafe flags with which this process was started. The member's status lists them until the next
+   * start.
+   */
   readonly unsafeOptions: readonly string[];
-  /** The product's version, shown in its status. */
+  /** The Quorate version, which the member's status shows. */
   readonly version: string;
 }
 
@@ -97,49 +101,55 @@ export interface RaftNodeDependencies
     Pick<SiteRequestHandlerDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
-  /** Returns the part of the machine's status that the process knows. The node adds its own part. */
+  /**
+   * Returns those fields of the machine's status report that the process knows. `RaftNode` adds the omitted
+   * fields.
+   */
   readonly machine: () => Omit<
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
   >;
   /**
-   * Another connection to the broker, for fan-outs, snapshots and large responses, so that they don't hold up
-   * Raft.
+   * A second connection to the broker, for bulk traffic (watch events, snapshots and large responses), so
+   * that this traffic doesn't delay Raft messages.
    */
   readonly feedTransport: Transport;
   /**
-   * Called when this member was removed, and no election needs its vote: the process must exit. It may be
-   * called again before that.
+   * Called when this member was removed from the cluster and no election needs its vote. The process must
+   * then exit. The callback may be called repeatedly until the process has exited.
    */
   readonly removed: (why: string) => void;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
   /** Returns this member's metrics as text, for gateways. */
   readonly metrics: () => string;
-  /** Returns the bytes of the current keys and values, or 0 while they are not counted. Default: 0. */
+  /**
+   * Returns the total size of the current keys and values without their history, or 0 if that size has not
+   * been counted yet. Default: 0.
+   */
   readonly liveBytes?: () => number;
-  /** How old the revisions are at the start, oldest first. Default: unknown. */
+  /** The ages of past revisions at start-up, oldest first. Default: unknown. */
   readonly historyAges?: readonly RevisionAge[];
-  /** Records the cluster's events and the times of revisions. Default: none is kept. */
+  /** Records the cluster's events and the times of revisions. Default: nothing is recorded. */
   readonly timeline?: Timeline;
   /**
-   * Raft stands still until {@link RaftNode.unfence}: this member neither votes nor leads, and stores
-   * nothing. Default: no.
+   * Whether the member starts fenced: until {@link RaftNode.unfence} is called, it neither votes nor leads,
+   * and stores nothing. Default: false.
    */
   readonly isFenced?: boolean;
   /**
-   * Called when the state differs from that of the other members: this member must fence itself. It is called
-   * again until it does.
+   * Called when this member's state differs from the state of the other members. The member must then fence
+   * itself (stop voting and serving). The callback is repeated until that has happened.
    */
   readonly onCorrupt: (why: string) => void;
 }
 
-/** What a member counts since its start. */
+/** A member's counters for metrics, since the start of its process. */
 export interface NodeCounts extends Readonly<ReadCounts> {
   readonly traffic: PeerTraffic;
   /** The members to which messages go over a direct link. See `PeerLink`. */
   readonly directPeers: readonly MemberId[];
-  /** Reads that gateways requested. */
+  /** The number of reads that gateways have requested. */
   readonly reads: number;
   readonly leaderChanges: number;
 }
@@ -147,13 +157,13 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
 /**
- * After this many slow ticks without a leader, a member that waits for the source of a recovery opens its
- * server.
+ * How many slow ticks (3 seconds in all) a member waits without a leader for the source member of a recovery.
+ * After that, the member accepts requests anyway, so that an operator can log in.
  */
 const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
 /**
- * The timeouts of a snapshot fetch. A transfer survives a pause for nearly as long as its sender keeps the
- * view open.
+ * The timeouts of a snapshot fetch. `giveUpMs` is slightly shorter than the time for which the sender keeps
+ * an idle snapshot view open.
  */
 const SNAPSHOT_TIMEOUTS = { responseTimeoutMs: 2000, giveUpMs: 25_000 };
 
@@ -174,44 +184,44 @@ export class RaftNode {
   readonly #applier: ApplyBatcher;
   readonly #lessor: LeaseKeeper;
   readonly #expiredLeases = new ExpiredLeases();
-  readonly #quota: SpaceAlarm;
-  readonly #space: SpaceMonitor;
+  readonly #spaceAlarm: SpaceAlarm;
+  readonly #spaceMonitor: SpaceMonitor;
   readonly #consensus: Consensus;
   readonly #removalHandshake: RemovalHandshake;
-  readonly #attributes: AttributePublisher;
+  readonly #attributePublisher: AttributePublisher;
   readonly #versionRaiser: ClusterVersionRaiser;
   readonly #healer: Healer;
-  readonly #sites: SiteRequestHandler;
+  readonly #siteRequestHandler: SiteRequestHandler;
   readonly #witness: NodeWitness;
   readonly #removalCheck: RemovalCheck | undefined;
-  readonly #corruption: CorruptionMonitor;
+  readonly #corruptionMonitor: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
-  /** Completed scrubs since the start. */
-  readonly #scrubs = { state: 0, log: 0 };
+  /** The number of completed scrubs (full corruption scans) of each database since the start. */
+  readonly #completedScrubs = { state: 0, log: 0 };
   readonly #applyFailureHandler: ApplyFailureHandler;
   readonly #largeResponses: LargeResponses;
   readonly #server: NodeServer;
-  readonly #feed: FeedServer;
-  readonly #maintenance: RelayServer;
-  readonly #snapshots: RelayServer;
-  readonly #backups: RelayServer;
-  readonly #fetcher: SnapshotFetcher;
+  readonly #feedServer: FeedServer;
+  readonly #maintenanceServer: RelayServer;
+  readonly #snapshotServer: RelayServer;
+  readonly #backupServer: RelayServer;
+  readonly #snapshotFetcher: SnapshotFetcher;
   /** Drives leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
   readonly #parts: NodeParts;
-  #serving = false;
+  #hasStartedServing = false;
   /**
-   * False until the state is the cluster's: it has the members from the log or a snapshot, and is past a
-   * revision jump.
+   * Whether the applied state belongs to the current cluster. That is so once the state has the member list
+   * from the log or a snapshot, and includes any revision jump that a restore or recovery requires.
    */
   #hasClusterState = false;
   #isLeaving = false;
-  #statusOpen = false;
-  #ticksWithoutSource = 0;
+  #isStatusEndpointOpen = false;
+  #ticksWaitingForRecoverySource = 0;
   #isFenced: boolean;
   #membership: Membership;
 
-  /** The log writer and the applier report here. */
+  /** The mailbox to which the log writer and the applier send their reports. */
   readonly reports: ActorRef<LogWriterReport | ApplierReport> = {
     tell: (report) => this.#parts.report(report),
   };
@@ -223,7 +233,7 @@ export class RaftNode {
     const { transport, feedTransport, subjects, clock, scheduler, logger, tracer } = dependencies;
     const applier = new ApplyBatcher(dependencies);
     this.#applier = applier;
-    const { start, position, membership, condition, onCorrupt: corrupt, removed } = dependencies;
+    const { start, position, membership, condition, onCorrupt, removed: onRemoved } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
     // The Raft loop and the other parts need each other. So these parts get a reference that looks up the
@@ -232,7 +242,7 @@ export class RaftNode {
     const view = (): NodeView => this.#consensus.view();
 
     const electionTimeoutMs = options.tickMs * options.raft.electionTimeoutTicks;
-    const limit =
+    const leaseLimit =
       options.leases &&
       new LeaseLimit(options.leases, {
         logger,
@@ -246,21 +256,21 @@ export class RaftNode {
         checkpointEveryMs: options.leaseCheckpointMs,
         lossIndex: options.lineage && lossIndexOf(options.lineage),
       },
-      { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
+      { raft, applier, clock, tracer, position, limit: leaseLimit, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
-    this.#quota = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
-    this.#space = this.#createSpace(raft, view);
-    const bulkDependencies = { transport: feedTransport, subjects, applier, clock };
+    this.#spaceAlarm = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
+    this.#spaceMonitor = this.#createSpaceMonitor(raft, view);
+    const bulkTransferDependencies = { transport: feedTransport, subjects, applier, clock };
     const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
-    this.#fetcher = new SnapshotFetcher(
+    this.#snapshotFetcher = new SnapshotFetcher(
       { clusterId, memberId, windowChunks, bytesPerSecondMax, ...SNAPSHOT_TIMEOUTS },
-      { ...bulkDependencies, raft, logger },
+      { ...bulkTransferDependencies, raft, logger },
     );
     this.#consensus = this.#createConsensus();
     const { peers } = this.#consensus;
-    this.#corruption = new CorruptionMonitor(
+    this.#corruptionMonitor = new CorruptionMonitor(
       { memberId, incarnation: start.incarnation, alarmClearing: options.quota.alarmClearing },
-      { raft, view, peers, clock, logger, onCorrupt: corrupt },
+      { raft, view, peers, clock, logger, onCorrupt },
     );
     this.#hashCheck = new HashCheck(
       { memberId, everyMs: options.integrity.corruptCheckMs },
@@ -270,19 +280,19 @@ export class RaftNode {
         clock,
         logger,
         view,
-        onMismatch: (verdict, why) => this.#corruption.handleVerdict(verdict, why),
+        onMismatch: (verdict, why) => this.#corruptionMonitor.handleVerdict(verdict, why),
       },
     );
-    this.#corruption.opened(position);
+    this.#corruptionMonitor.opened(position);
     this.#applyFailureHandler = new ApplyFailureHandler({ memberId }, { raft, view, clock, logger });
-    const retire = (why: string): void => scheduler.post(() => removed(why));
+    const reportRemoval = (why: string): void => scheduler.post(() => onRemoved(why));
     this.#membership = membership;
     this.#isFenced = dependencies.isFenced === true;
     this.#removalHandshake = new RemovalHandshake(
       { memberId },
-      { queryRemoval: (member) => peers.queryRemoval(member), retire },
+      { queryRemoval: (member) => peers.queryRemoval(member), retire: reportRemoval },
     );
-    this.#attributes = new AttributePublisher(options, {
+    this.#attributePublisher = new AttributePublisher(options, {
       transport,
       subjects,
       leader: () => view().raft.leader,
@@ -300,8 +310,8 @@ export class RaftNode {
       {
         ...options.healing,
         placement: options.placement,
-        // The former members of a recovered cluster come back by themselves. After a failover they are still
-        // listed.
+        // After a recovery, the former members rejoin automatically, so they must be admitted even without
+        // `--auto-heal`. After a failover that is unnecessary, because they are still in the member list.
         admitsNoOthers:
           !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
@@ -317,10 +327,10 @@ export class RaftNode {
         isServing: () => this.isServing,
         lacks: (entry) => this.lacks(entry),
         isHeld: () => this.#applyFailureHandler.heldIndex > 0,
-        agrees: (member) => this.#corruption.agrees(member),
+        agrees: (member) => this.#corruptionMonitor.agrees(member),
       },
     );
-    this.#sites = new SiteRequestHandler(
+    this.#siteRequestHandler = new SiteRequestHandler(
       { ancestors: [], ...options.lineage, clusterId },
       {
         ...dependencies,
@@ -350,7 +360,7 @@ export class RaftNode {
           subjects,
           clock,
           clusterIdentity: { clusterId, mark: options.lineage?.mark },
-          retire,
+          retire: reportRemoval,
           receivedBytesOf,
           leader: () => view().raft.leader,
         },
@@ -358,28 +368,28 @@ export class RaftNode {
     }
 
     this.#largeResponses = new LargeResponses({ applier, clock });
-    this.#server = this.#createServer(this.#space.withAdmissionControl(raft));
-    this.#maintenance = createMaintenanceServer(memberId, {
+    this.#server = this.#createServer(this.#spaceMonitor.withAdmissionControl(raft));
+    this.#maintenanceServer = createMaintenanceServer(memberId, {
       transport,
       subjects,
       applier,
       view,
       timeline: dependencies.timeline,
     });
-    this.#feed = new FeedServer(
+    this.#feedServer = new FeedServer(
       { clusterId, memberId },
       {
-        ...bulkDependencies,
+        ...bulkTransferDependencies,
         raft,
         view,
         logger,
         tracer,
-        storeStatusReport: (note) => this.#server.storeStatusReport(note),
+        storeStatusReport: (report) => this.#server.storeStatusReport(report),
         leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       },
     );
-    this.#snapshots = createSnapshotServer({ clusterId, memberId }, bulkDependencies);
-    this.#backups = createBackupServer(memberId, bulkDependencies);
+    this.#snapshotServer = createSnapshotServer({ clusterId, memberId }, bulkTransferDependencies);
+    this.#backupServer = createBackupServer(memberId, bulkTransferDependencies);
     this.#slowTicker = new Ticker(
       { intervalMs: LEASE_SCAN_MS },
       { clock, scheduler, tick: () => this.#parts.tick() },
@@ -387,15 +397,15 @@ export class RaftNode {
     this.#parts = new NodeParts(this.#listParts(raft, view));
 
     const configuration = initialConfiguration(dependencies);
-    this.#hasClusterState = configuration.incoming.length > 0 && !this.#precedesJump(membership);
+    this.#hasClusterState = configuration.incoming.length > 0 && !this.#precedesRevisionJump(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.isBootstrapped) this.#distributeMembership(membership);
   }
 
   start(): void {
     this.#parts.start();
-    const { isStateIntact: stateIsWhole, repairUntil } = this.#consensus.view().raft;
-    const { start, position, logger, onCorrupt: corrupt } = this.dependencies;
+    const { isStateIntact, repairUntil } = this.#consensus.view().raft;
+    const { start, position, logger, onCorrupt } = this.dependencies;
     if (repairUntil !== undefined && !this.#precedesRecovery(this.dependencies.membership)) {
       logger.error(
         "repair mode: the log lost entries that were acknowledged. Until a leader has sent them again, this member serves " +
@@ -403,10 +413,10 @@ export class RaftNode {
         { lost: repairUntil, applied: position.index },
       );
     }
-    if (stateIsWhole) {
+    if (isStateIntact) {
       if (!this.options.integrity.initialCorruptCheck) return this.#serve();
-      this.#maintenance.open();
-      return this.#hashCheck.checkAtStartup((why) => (why === undefined ? this.#serve() : corrupt(why)));
+      this.#maintenanceServer.open();
+      return this.#hashCheck.checkAtStartup((why) => (why === undefined ? this.#serve() : onCorrupt(why)));
     }
     logger.error(
       "the state is corrupt: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
@@ -417,7 +427,7 @@ export class RaftNode {
     );
   }
 
-  /** Lets a member that has started fenced take part in Raft. */
+  /** Lets a member that was started with `isFenced` begin to take part in Raft. */
   unfence(): void {
     if (!this.#isFenced) return;
     this.#isFenced = false;
@@ -430,7 +440,7 @@ export class RaftNode {
     return this.#membership;
   }
 
-  /** Whether this member's log certainly lacks an entry. */
+  /** Returns true if this member's log is certain not to contain the given entry. */
   lacks(entry: LogEnd): boolean {
     return this.#consensus.loop.lacks(entry as EntryId);
   }
@@ -441,8 +451,8 @@ export class RaftNode {
   }
 
   /**
-   * Transfers the leadership before a graceful stop. With a witness it also waits until the others can serve
-   * without this member.
+   * Transfers the leadership before a graceful stop. If the cluster has a witness, this method also waits
+   * until the other members can serve without this member.
    */
   prepareStop(transferTimeoutMs: number): Promise<void> {
     return this.#witness.leave(() => this.transferLeadership(transferTimeoutMs));
@@ -453,24 +463,27 @@ export class RaftNode {
   }
 
   /** Asks the brokers whether another member has no subscription. See `PeerLink.probe`. */
-  probe(member: MemberId, withinMs: number, settled: (isAbsent: boolean) => void): void {
-    this.#consensus.peers.probe(member, withinMs, settled);
+  probe(member: MemberId, withinMs: number, onResult: (isAbsent: boolean) => void): void {
+    this.#consensus.peers.probe(member, withinMs, onResult);
   }
 
   /**
    * Sets the function that creates the status report of a service in this process. See
    * `StatusReportStore.onDemand`.
    */
-  setReportProvider(create: (() => StatusReport) | undefined): void {
-    this.#server.statusReports.onDemand = create;
+  setReportProvider(createReport: (() => StatusReport) | undefined): void {
+    this.#server.statusReports.onDemand = createReport;
   }
 
-  /** Whether it answers clients, and is not about to stop. */
+  /** Whether this member serves clients, and is not about to stop. */
   get isServing(): boolean {
-    return this.#serving && !this.#isLeaving && this.#consensus.view().raft.repairUntil === undefined;
+    return this.#hasStartedServing && !this.#isLeaving && this.#consensus.view().raft.repairUntil === undefined;
   }
 
-  /** Whether no other member has this state, and the log no longer holds the entries to build it again. */
+  /**
+   * Whether this member has the only copy of the state: it is the only voter, and its log is compacted, so
+   * the state can't be rebuilt from the log.
+   */
   get isOnlyCopy(): boolean {
     const { configuration, compacted } = this.#consensus.view().raft;
     return configuration.incoming.length <= 1 && compacted > 0;
@@ -483,10 +496,10 @@ export class RaftNode {
   async leaveAfterCorruption(why: string, withinMs: number): Promise<void> {
     this.#isLeaving = true;
     this.#parts.stopServing();
-    this.#snapshots.close();
-    this.#corruption.announceCorruption(why);
+    this.#snapshotServer.close();
+    this.#corruptionMonitor.announceCorruption(why);
     await this.transferLeadership(withinMs);
-    this.#corruption.announceCorruption(why); // again, for the new leader
+    this.#corruptionMonitor.announceCorruption(why); // again, for the new leader
   }
 
   stop(): void {
@@ -497,12 +510,12 @@ export class RaftNode {
     return this.#consensus.view().raft;
   }
 
-  /** Whether the cluster has a standby, so that a site can fail over. */
+  /** Whether the cluster has a standby member (a learner at another site), which a site failover requires. */
   get hasStandbys(): boolean {
-    return this.#sites.hasStandbys;
+    return this.#siteRequestHandler.hasStandbys;
   }
 
-  /** Whether it serves under a leader at another site. */
+  /** Whether this member is serving, and its leader is at a different site. */
   get isLeaderAtOtherSite(): boolean {
     const site = this.options.placement?.site;
     if (site === undefined) return false;
@@ -511,22 +524,22 @@ export class RaftNode {
   }
 
   /**
-   * Keeps compacted history from `revision` on for the fan-out of this process, for a limited time.
-   * `undefined`: it needs none.
+   * Retains compacted history from `revision` on, for a limited time, because the watch fan-out in this
+   * process still needs it. `undefined` releases the history.
    */
   keepHistoryFrom(revision: Revision | undefined): void {
     this.#applier.tell({ kind: "keep-history", from: revision });
   }
 
   get standbys(): SiteRequestHandler["standbys"] {
-    return this.#sites.standbys;
+    return this.#siteRequestHandler.standbys;
   }
 
   /** The counters behind this member's metrics. */
   get counts(): NodeCounts {
-    const { peers, loop, leaderChanges: leaders } = this.#consensus;
+    const { peers, loop, leaderChanges } = this.#consensus;
     const { traffic, directPeers } = peers;
-    return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaderChanges: leaders };
+    return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaderChanges };
   }
 
   /** Returns the member list, which costs less than the whole status. */
@@ -562,18 +575,18 @@ export class RaftNode {
       clusterVersion: this.#membership.clusterVersion,
       clusterVersionMax: this.options.clusterVersionMax,
       integrity: {
-        stateScrubs: this.#scrubs.state,
-        logScrubs: this.#scrubs.log,
+        stateScrubs: this.#completedScrubs.state,
+        logScrubs: this.#completedScrubs.log,
         hashChecks: this.#hashCheck.rounds,
       },
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailureHandler.heldIndex,
       voidedRequests: this.#applyFailureHandler.voidedRequests,
       authVersion: condition.authVersion,
-      // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the
-      // status at every step.
+      // Keep the spreads last: V8 adds each property that follows a spread with a slow call, and the
+      // simulation tests request the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
-      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruption.removedWithAlarm() }),
+      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruptionMonitor.removedWithAlarm() }),
       ...(witness !== undefined && { witness: witness.state }),
       ...(witnessObjects.length > 0 && { witnessObjects }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
@@ -581,21 +594,21 @@ export class RaftNode {
   }
 
   /**
-   * Lists all parts of the node, each once. The Raft loop gets a report last, so that all other parts know of
-   * it before its responses are sent.
+   * Lists the components of the raft-node with their hooks. The Raft loop is the last to receive each report,
+   * so that all other components have seen the report before the loop sends responses to clients.
    */
   #listParts(raft: ActorRef<RaftMessage>, view: () => NodeView): NodePart[] {
     const { clock, scheduler, logger, tracer, timeline } = this.dependencies;
     const { autoCompaction } = this.options;
     const consensus = this.#consensus;
-    const compaction =
+    const autoCompactionTicker =
       autoCompaction !== undefined && autoCompaction.mode !== "space"
         ? createAutoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger })
         : undefined;
-    const toFeed = this.#feed.handleReport.bind(this.#feed);
-    const toFetcher = this.#fetcher.handleReport.bind(this.#fetcher);
-    const toFailures = this.#applyFailureHandler.handleReport.bind(this.#applyFailureHandler);
-    const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
+    const forwardToFeedServer = this.#feedServer.handleReport.bind(this.#feedServer);
+    const forwardToSnapshotFetcher = this.#snapshotFetcher.handleReport.bind(this.#snapshotFetcher);
+    const forwardToFailureHandler = this.#applyFailureHandler.handleReport.bind(this.#applyFailureHandler);
+    const forwardToRaftLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
     const parts = [
       { stop: () => this.#applier.stop() },
       {
@@ -608,49 +621,49 @@ export class RaftNode {
       {
         serve: () => this.#server.open(),
         stopServing: () => this.#server.close(),
-        // If the source of a recovery stays away, the operator must be able to log in here and fail over
-        // again. Watches still wait. A restored member without a leader allows logins too, for
-        // `quorate doctor`.
+        // If the source member of a recovery never appears, the operator must be able to log in here and fail
+        // over again. So the request server opens after a timeout, but watches are not served yet. A restored
+        // member without a leader accepts logins too, for `quorate doctor`.
         tick: () => {
-          const isWaiting = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
-          this.#ticksWithoutSource = isWaiting && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
-          if (this.#ticksWithoutSource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
+          const isRecoveryPending = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
+          this.#ticksWaitingForRecoverySource = isRecoveryPending && !view().raft.leader ? this.#ticksWaitingForRecoverySource + 1 : 0;
+          if (this.#ticksWaitingForRecoverySource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
         },
       },
       {
-        serve: () => this.#feed.open(),
-        stopServing: () => this.#feed.close(),
+        serve: () => this.#feedServer.open(),
+        stopServing: () => this.#feedServer.close(),
         reports: {
-          feed: toFeed,
-          "history-answer": toFeed,
-          // The next feed report holds the events of these proposals. Their traces end when Raft handles the
-          // responses.
+          feed: forwardToFeedServer,
+          "history-answer": forwardToFeedServer,
+          // The next watch feed report contains the events of these proposals. Their trace is saved now,
+          // because the traces end when the Raft loop handles the responses.
           answers: ({ responses }) => {
-            if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(responses);
+            if (tracer.enabled) this.#feedServer.nextTrace = consensus.loop.traceOf(responses);
           },
         },
       },
       {
-        serve: () => this.#backups.open(),
-        stopServing: () => this.#backups.close(),
-        reports: { "backup-chunk": ({ id, chunk }) => this.#backups.respond(id, chunk) },
+        serve: () => this.#backupServer.open(),
+        stopServing: () => this.#backupServer.close(),
+        reports: { "backup-chunk": ({ id, chunk }) => this.#backupServer.respond(id, chunk) },
       },
       {
-        serve: () => this.#maintenance.open(),
-        stopServing: () => this.#maintenance.close(),
-        reports: { "maintenance-answer": ({ id, bytes }) => this.#maintenance.respond(id, bytes) },
+        serve: () => this.#maintenanceServer.open(),
+        stopServing: () => this.#maintenanceServer.close(),
+        reports: { "maintenance-answer": ({ id, bytes }) => this.#maintenanceServer.respond(id, bytes) },
       },
       {
-        start: () => this.#snapshots.open(),
-        stop: () => this.#snapshots.close(),
-        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshots.respond(id, chunk) },
+        start: () => this.#snapshotServer.open(),
+        stop: () => this.#snapshotServer.close(),
+        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshotServer.respond(id, chunk) },
       },
       {
-        stop: () => this.#fetcher.close(),
+        stop: () => this.#snapshotFetcher.close(),
         reports: {
-          "snapshot-written": toFetcher,
-          "snapshot-staged": toFetcher,
-          "snapshot-rejected": toFetcher,
+          "snapshot-written": forwardToSnapshotFetcher,
+          "snapshot-staged": forwardToSnapshotFetcher,
+          "snapshot-rejected": forwardToSnapshotFetcher,
         },
       },
       {
@@ -662,15 +675,15 @@ export class RaftNode {
         reports: { applied: ({ position, leases }) => this.#expiredLeases.applied(position, leases) },
       },
       { membershipApplied: (membership) => this.#versionRaiser.applied(membership) },
-      { membershipApplied: (membership) => this.#attributes.applied(membership) },
+      { membershipApplied: (membership) => this.#attributePublisher.applied(membership) },
       this.#removalHandshake,
       {
-        tick: () => this.#corruption.tick(),
-        membershipApplied: ({ removed }) => this.#corruption.membershipApplied(removed),
+        tick: () => this.#corruptionMonitor.tick(),
+        membershipApplied: ({ removed }) => this.#corruptionMonitor.membershipApplied(removed),
         reports: {
-          applied: ({ position, effectHashes }) => this.#corruption.applied(position, effectHashes),
-          "snapshot-installed": ({ position }) => this.#corruption.opened(position),
-          scrubbed: (report) => this.#scrubbed(report),
+          applied: ({ position, effectHashes }) => this.#corruptionMonitor.applied(position, effectHashes),
+          "snapshot-installed": ({ position }) => this.#corruptionMonitor.opened(position),
+          scrubbed: (report) => this.#recordCompletedScrub(report),
         },
       },
       this.#hashCheck,
@@ -681,34 +694,34 @@ export class RaftNode {
         membershipApplied: (membership) => this.#healer.applied(membership),
       },
       {
-        start: () => this.#sites.open(),
-        stop: () => this.#sites.close(),
-        membershipApplied: (membership) => this.#sites.membershipApplied(membership),
-        reports: { applied: ({ position }) => this.#sites.applied(position) },
+        start: () => this.#siteRequestHandler.open(),
+        stop: () => this.#siteRequestHandler.close(),
+        membershipApplied: (membership) => this.#siteRequestHandler.membershipApplied(membership),
+        reports: { applied: ({ position }) => this.#siteRequestHandler.applied(position) },
       },
       this.#witness,
       { stop: () => this.#removalCheck?.close(), tick: () => this.#removalCheck?.tick() },
       {
         tick: () => this.#applyFailureHandler.tick(),
         reports: {
-          "answer-failed": toFailures,
-          "apply-failed": toFailures,
-          "apply-retried": toFailures,
-          "apply-held": toFailures,
-          "apply-resumed": toFailures,
-          "requests-voided": toFailures,
+          "answer-failed": forwardToFailureHandler,
+          "apply-failed": forwardToFailureHandler,
+          "apply-retried": forwardToFailureHandler,
+          "apply-held": forwardToFailureHandler,
+          "apply-resumed": forwardToFailureHandler,
+          "requests-voided": forwardToFailureHandler,
           "snapshot-installed": () => this.#applyFailureHandler.stateReplaced(),
         },
       },
-      this.#quota,
+      this.#spaceAlarm,
       {
-        start: () => this.#space.start(),
-        tick: () => this.#space.tick(),
+        start: () => this.#spaceMonitor.start(),
+        tick: () => this.#spaceMonitor.tick(),
         reports: {
-          answers: () => this.#space.onResponses(),
-          applied: (report) => this.#space.applied(report),
-          "store-compacted": (report) => this.#space.compacted(report),
-          "snapshot-installed": (report) => this.#space.replaced(report),
+          answers: () => this.#spaceMonitor.onResponses(),
+          applied: (report) => this.#spaceMonitor.applied(report),
+          "store-compacted": (report) => this.#spaceMonitor.compacted(report),
+          "snapshot-installed": (report) => this.#spaceMonitor.replaced(report),
         },
       },
       {
@@ -723,63 +736,64 @@ export class RaftNode {
       {
         start: () => void (this.#isFenced || consensus.startTicking()),
         reports: {
-          persisted: toLoop,
-          fetched: toLoop,
-          compacted: toLoop,
-          applied: toLoop,
-          "applied-durably": toLoop,
-          answers: toLoop,
-          "read-answer": toLoop,
-          "lease-list": toLoop,
-          "lease-keys": toLoop,
-          "apply-held": toLoop,
-          "apply-resumed": toLoop,
-          "store-compacted": toLoop,
-          "snapshot-opened": toLoop,
-          "snapshot-closed": toLoop,
-          "snapshot-installed": toLoop,
-          // The fetcher passes a staged snapshot on itself.
+          persisted: forwardToRaftLoop,
+          fetched: forwardToRaftLoop,
+          compacted: forwardToRaftLoop,
+          applied: forwardToRaftLoop,
+          "applied-durably": forwardToRaftLoop,
+          answers: forwardToRaftLoop,
+          "read-answer": forwardToRaftLoop,
+          "lease-list": forwardToRaftLoop,
+          "lease-keys": forwardToRaftLoop,
+          "apply-held": forwardToRaftLoop,
+          "apply-resumed": forwardToRaftLoop,
+          "store-compacted": forwardToRaftLoop,
+          "snapshot-opened": forwardToRaftLoop,
+          "snapshot-closed": forwardToRaftLoop,
+          "snapshot-installed": forwardToRaftLoop,
+          // "snapshot-staged" is omitted, because the snapshot fetcher forwards that report to Raft.
         } satisfies Record<Exclude<Extract<NodeReport, RaftMessage>["kind"], "snapshot-staged">, unknown>,
       },
       { start: () => this.#slowTicker.start(), stop: () => this.#slowTicker[Symbol.dispose]() },
-      { start: () => compaction?.start(), stop: () => compaction?.[Symbol.dispose]() },
+      { start: () => autoCompactionTicker?.start(), stop: () => autoCompactionTicker?.[Symbol.dispose]() },
     ] satisfies NodePart[];
     return parts satisfies HandlingAllReports<typeof parts>;
   }
 
-  #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
-    this.#scrubs[database] += 1;
+  #recordCompletedScrub({ database, rows, bytes, tookMs }: ScrubReport): void {
+    this.#completedScrubs[database] += 1;
     this.dependencies.logger.info("scrub complete: no corruption found", { database, rows, bytes, tookMs });
   }
 
   #createConsensus(): Consensus {
     return new Consensus(this.options, {
       ...this.dependencies,
-      applier: this.#space.withKeySampling(this.#applier),
+      applier: this.#spaceMonitor.withKeySampling(this.#applier),
       ticked: () => {
         this.#slowTicker.nudge();
-        // Both are urgent. A new cluster at the first version has no users and stores large values twice.
-        // Until its attributes are in the log, this member counts as one that has never run.
+        // These two run on every Raft tick, because they are urgent. Until the cluster version is raised, a
+        // new cluster can't have users and stores large values twice. Until this member's attributes are in
+        // the log, the member counts as never started.
         this.#versionRaiser.tick();
-        this.#attributes.tick();
+        this.#attributePublisher.tick();
       },
       leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
       lessor: this.#lessor,
-      quota: this.#quota,
-      snapshots: this.#fetcher,
-      queryWitness: (object, claim) => void this.#witness.client.readOrClaim(object, claim),
+      quota: this.#spaceAlarm,
+      snapshots: this.#snapshotFetcher,
+      queryWitness: (witnessKey, claim) => void this.#witness.client.readOrClaim(witnessKey, claim),
       leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
-      onRemoved: (by) => this.#removalHandshake.confirm(by),
+      onRemoved: (confirmingMember) => this.#removalHandshake.confirm(confirmingMember),
       integrity: {
         currentReport: () => {
-          const effects = this.#corruption.digest;
+          const effectDigest = this.#corruptionMonitor.digest;
           return {
-            ...(effects === undefined ? {} : { effects }),
+            ...(effectDigest === undefined ? {} : { effects: effectDigest }),
             ...this.#applyFailureHandler.integrityReport,
           };
         },
         receiveReport: (from, incarnation, report) => {
-          this.#corruption.receiveReport(from, incarnation, report);
+          this.#corruptionMonitor.receiveReport(from, incarnation, report);
           this.#applyFailureHandler.receiveReport(from, report);
         },
       },
@@ -787,8 +801,8 @@ export class RaftNode {
         this.dependencies.logger.info("a snapshot is the state now", { index, revision });
         this.#serve();
       },
-      repaired: (last) => {
-        this.dependencies.logger.info("repaired: the log is as complete again as it was", { last });
+      repaired: (lastEntry) => {
+        this.dependencies.logger.info("repaired: the log is as complete again as it was", { last: lastEntry });
         if (this.#consensus.view().raft.isStateIntact) this.#serve();
       },
       membershipApplied: (membership) => {
@@ -796,17 +810,18 @@ export class RaftNode {
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
         this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
-        if (this.#hasClusterState || this.#precedesJump(membership)) return;
+        if (this.#hasClusterState || this.#precedesRevisionJump(membership)) return;
         this.#hasClusterState = true;
         this.#serve();
-        // The source of a recovery is the only voter now, and need not wait for an election timeout.
+        // The member whose data a recovery continues with is now the only voter, so it campaigns without
+        // waiting for an election timeout.
         if (!this.#isFenced && this.#precedesRecovery(this.dependencies.membership))
           this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
     });
   }
 
-  #createSpace(raft: ActorRef<RaftMessage>, view: () => NodeView): SpaceMonitor {
+  #createSpaceMonitor(raft: ActorRef<RaftMessage>, view: () => NodeView): SpaceMonitor {
     const { clock, logger, liveBytes = () => 0, historyAges = [] } = this.dependencies;
     return new SpaceMonitor(
       { ...this.options.quota, autoCompaction: this.options.autoCompaction },
@@ -817,7 +832,7 @@ export class RaftNode {
         logger,
         liveBytes,
         historyAges,
-        freeSpaceChanged: (room) => this.#consensus.leaderNotices.freeSpaceChanged(room),
+        freeSpaceChanged: (freeSpace) => this.#consensus.leaderNotices.freeSpaceChanged(freeSpace),
       },
       this.dependencies,
     );
@@ -834,15 +849,15 @@ export class RaftNode {
         status: () => this.status(),
         machine: () => ({
           ...this.dependencies.machine(),
-          space: this.#space.status,
-          growingPrefix: this.#space.growingPrefix,
+          space: this.#spaceMonitor.status,
+          growingPrefix: this.#spaceMonitor.growingPrefix,
           spares: this.#healer.spares,
           absences: this.#healer.absences,
           sites: this.#healer.sites,
           standbys: this.standbys,
           witness: this.#witness.status,
         }),
-        handleSiteRequest: (order) => this.#sites.handle(order),
+        handleSiteRequest: (request) => this.#siteRequestHandler.handle(request),
         handleWitnessRequest: (address) => this.#witness.changes.handleRequest(address),
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
@@ -856,16 +871,17 @@ export class RaftNode {
   }
 
   /**
-   * Whether the state is from before a revision jump, and so still has the old revisions. A watcher that
-   * began on it would pass the jump, and never learn of the lost writes.
+   * Whether the state predates the revision jump of a restore or recovery, and so still has the old
+   * revisions. A watcher that started on such a state would continue across the jump, and never learn that
+   * writes were lost.
    */
-  #precedesJump(membership: Membership): boolean {
+  #precedesRevisionJump(membership: Membership): boolean {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
-    // The log of a forced cluster begins with the entries of the former one, also for a member that joins
-    // later.
-    const isFormer =
+    // After `--force-new-cluster`, the log begins with the entries of the former cluster. That is true even
+    // for a member that joins later.
+    const isOfFormerCluster =
       membership.clusterId !== clusterId && (membership.isBootstrapped || refoundedFrom !== undefined);
-    return isFormer || hasPendingRevisionJump(membership) || this.#precedesRecovery(membership);
+    return isOfFormerCluster || hasPendingRevisionJump(membership) || this.#precedesRecovery(membership);
   }
 
   #precedesRecovery(membership: Membership): boolean {
@@ -874,25 +890,25 @@ export class RaftNode {
   }
 
   /**
-   * Whether this member has followed a recovery, but lacks the source's entry. If the source is lost, these
-   * data must be able to fail over again.
+   * Whether this member has joined a recovery, but has not yet received the recovery's log entry from the
+   * source member. If the source member is lost, another failover must be possible with this member's data.
    */
   get #awaitsRecovery(): boolean {
-    const { repairUntil, isStateIntact: stateIsWhole } = this.raftStatus;
-    return stateIsWhole && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
+    const { repairUntil, isStateIntact } = this.raftStatus;
+    return isStateIntact && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
   }
 
   /**
-   * Answers clients, unless this member stops or its log is incomplete. Status requests are answered in
-   * repair mode too.
+   * Starts serving clients, unless this member is stopping or its log is incomplete. Status requests are
+   * served even while the log is being repaired.
    */
   #serve(): void {
     if (this.#isLeaving) return;
-    if (!this.#statusOpen) this.#server.openStatus();
-    this.#statusOpen = true;
-    if (this.#serving || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined)
+    if (!this.#isStatusEndpointOpen) this.#server.openStatus();
+    this.#isStatusEndpointOpen = true;
+    if (this.#hasStartedServing || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined)
       return;
-    this.#serving = true;
+    this.#hasStartedServing = true;
     this.#parts.serve();
   }
 

@@ -77,7 +77,7 @@ interface JoinSettings extends StartSettings {
   readonly autoHeal: boolean;
 }
 
-/** Returns one sentence for each broken rule. */
+/** Validates the combination of start settings, and returns one error message for each violated rule. */
 export function checkStartSettings(settings: JoinSettings): string[] {
   const problems: string[] = [];
   if (settings.spare && !settings.join) problems.push("--spare needs --join");
@@ -89,20 +89,20 @@ export function checkStartSettings(settings: JoinSettings): string[] {
 
 /** Checks `--initial-cluster-without`. */
 export function checkOmittedMembers(
-  without: readonly string[] | undefined,
+  omittedNames: readonly string[] | undefined,
   initialMembers: readonly Pick<InitialMember, "name">[],
 ): string[] {
-  if (without === undefined) return [];
-  const unknown = without.filter(
+  if (omittedNames === undefined) return [];
+  const unknownNames = omittedNames.filter(
     (name) => !initialMembers.some((initialMember) => initialMember.name === name),
   );
-  if (unknown.length > 0)
-    return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
-  if (isMajority(initialMembers.length - new Set(without).size, initialMembers.length)) return [];
+  if (unknownNames.length > 0)
+    return [`--initial-cluster-without: --initial-cluster does not name ${unknownNames.join(", ")}`];
+  if (isMajority(initialMembers.length - new Set(omittedNames).size, initialMembers.length)) return [];
   return ["--initial-cluster-without leaves no majority of the initial members"];
 }
 
-/** Returns what a process asks to be if the cluster has no member of its name. */
+/** Returns the role that this process requests when it joins a cluster that has no member of its name. */
 export function requestedRoleOf({
   join,
   spare,
@@ -115,7 +115,7 @@ export function requestedRoleOf({
   return join || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
 }
 
-/** Whether a part of `--initial-cluster` is NAME=ID. */
+/** Whether an element of `--initial-cluster` has the form NAME=ID. */
 export function hasGivenId(part: string): boolean {
   return /=[0-9a-fA-F]+$/.test(part);
 }
@@ -125,18 +125,19 @@ export function hasGivenId(part: string): boolean {
  * `quorate member` would give it.
  */
 export function parseInitialMembers(parts: readonly string[], cluster: string): InitialMember[] {
-  const withUrls = parts.filter((part) => part.includes("://"));
-  // Initial members with different lists get different ids, so that none counts another for its own cluster.
-  const list = parts.toSorted().join();
-  const others = parts
-    .filter((part) => !withUrls.includes(part))
+  const partsWithUrls = parts.filter((part) => part.includes("://"));
+  // The whole list goes into each derived id. So members that were started with different lists get different
+  // ids, and don't mistake each other for members of the same cluster.
+  const sortedMemberList = parts.toSorted().join();
+  const membersWithoutUrls = parts
+    .filter((part) => !partsWithUrls.includes(part))
     .map((part) => {
       const [name = "", id] = part.split("=");
-      return { name, id: id === undefined ? initialMemberId([`${name}=${list}=`], cluster) : parseHexId(id) };
+      return { name, id: id === undefined ? initialMemberId([`${name}=${sortedMemberList}=`], cluster) : parseHexId(id) };
     });
-  const initialMembers =
-    withUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(withUrls.join()), cluster);
-  return [...others, ...initialMembers].map((initialMember) => ({
+  const membersWithUrls =
+    partsWithUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(partsWithUrls.join()), cluster);
+  return [...membersWithoutUrls, ...membersWithUrls].map((initialMember) => ({
     ...initialMember,
     id: initialMember.id as MemberId,
   }));

@@ -76,16 +76,22 @@ import type { HealRequest } from "./healing/heal-messages";
 export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProvider"> {
   readonly incarnation: number;
   readonly readiness: Readiness;
-  /** Fails while the disk hangs, or a thread that uses it. */
+  /** A health check that fails while the disk, or a thread that uses the disk, hangs. */
   readonly diskCheck: HealthCheck;
   /** Fails if a thread is stuck, which a restart cures. */
   readonly threadCheck: HealthCheck;
   /** Whether a thread is in one long job. See {@link ThreadWatchdog.isBusy}. */
   isBusy(): boolean;
-  /** Call this as soon as the process is told to stop, since the services above this one may take a while. */
+  /**
+   * Announces the coming stop to Raft. Call this as soon as the process is told to stop, because the services
+   * that depend on the raft-node may take a while to stop first.
+   */
   announceStop(): void;
   stop(): Promise<void>;
-  /** Repeats a request to the leader until it is decided, or the time is over. */
+  /**
+   * Sends a self-healing request to the leader, and retries until the leader has decided or `withinMs` has
+   * passed.
+   */
   requestFromLeader(request: HealRequest, withinMs: number): Promise<AdmissionVerdict>;
   /** Returns the members that this one can't reach, by their ids in hexadecimal. */
   unreachableIds(): readonly string[];
@@ -98,20 +104,20 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   /** Returns another cluster of the same name that this member has detected, if any. */
   otherCluster(): OtherCluster | undefined;
   /**
-   * Whether these data may be a clone. If so, only {@link RivalClusterMonitor} may tell the broker which
-   * peers to connect to.
+   * Whether this member's data may be a clone of another cluster's data. If so, only
+   * {@link RivalClusterMonitor} may tell the broker which peers to connect to.
    */
   mayBeClone(): boolean;
   /**
-   * Stops voting at once. If the cluster lacks this member's writes, it records that in the timeline of the
-   * others.
+   * Stops this member from voting, at once. If the member has writes that the cluster lacks, that fact is
+   * sent to the other members as a timeline event.
    */
   retire(hasOwnWrites: boolean): Promise<void>;
   /** Whether no other member has this state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /**
-   * Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files
-   * may be corrupted.
+   * Notifies the other members of the corruption, and transfers the leadership. It closes no database,
+   * because the open files may be corrupt.
    */
   leaveAfterCorruption(why: string): Promise<void>;
 }
@@ -125,7 +131,8 @@ export interface NodeEnvironment
   readonly logger: Logger;
   readonly tracer: Tracer;
   /**
-   * Called when this member's data are corrupt: the process must exit. It may be called again before that.
+   * Called when this member's data are corrupt. The process must then exit. The callback may be called
+   * repeatedly until the process has exited.
    */
   readonly onCorrupt: (corruption: DetectedCorruption) => void;
   /** Called when the cluster has removed this member: the process must exit. */
@@ -138,18 +145,18 @@ export interface NodeEnvironment
 
 const TICKS_PER_ELECTION = 10;
 /**
- * The delay before the restart of a failover. The response to the operator may pass through this process and
- * its broker, which the restart ends.
+ * How long a member waits before it restarts for a failover. The response to the operator may pass through
+ * this process and its broker, and must be sent before the restart.
  */
 const FAILOVER_RESTART_DELAY_MS = 300;
 /**
- * A recovery intent counts as recent for this long. An older one can't rely on the former cluster still being
- * without a leader.
+ * How long after the operator's confirmation a recovery counts as recent. After that, the member can't assume
+ * that the former cluster is still without a leader.
  */
 const RECENT_RECOVERY_MS = 60_000;
 /**
- * The timing of probes between members. With it, health checks know of a broken link between two followers
- * after ten seconds at most.
+ * The timing of the probes between members. With these values, health checks detect a broken link between two
+ * followers within ten seconds.
  */
 const PROBE_TIMING = { everyMs: 4000, responseTimeoutMs: 2000 };
 /**
@@ -181,42 +188,43 @@ export async function startNode(
   let options = resolvedOptions;
   trimBallastAtStart(options, { logger });
   await using stack = new AsyncDisposableStack();
-  // The threads and connections exist before the node. They have nothing to report until it is created.
+  // The threads and connections are created before the node, so their callbacks reach it through this holder.
+  // They have nothing to report until the node exists.
   const lateBound: { node?: RaftNode; timeline?: Timeline } = {};
   const meters = new ThreadMeters();
-  const anchoredAt = await anchorChangedAt(options.dataDir);
+  const anchorFileChangedAt = await anchorChangedAt(options.dataDir);
 
   if (options.forceNewCluster) {
     await forceNewCluster(options, describeSelf(options), { logger });
     options = { ...options, lineage: lineageOf(readRecord(options.dataDir), options.clusterId) };
   }
-  const data = await openData(options, stack, {
+  const openedData = await openData(options, stack, {
     ...environment,
     threadDirectory: join(__dirname, "threads"),
     report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
-  // The record is migrated only now, because 0.4.0 refuses the result. So a start that has refused the data
-  // leaves them as they were.
+  // The member's record file is migrated only now, because version 0.4.0 can't read the new format. So a
+  // start that rejects the data leaves them usable by that version.
   migrateRecord(options.dataDir);
-  const starts = await recordStart(
+  const startHistory = await recordStart(
     options.dataDir,
-    data.start.identity.directoryId,
-    { ...lastLogPosition(data.start).at, incarnation: data.start.incarnation, nonce: data.bootNonce },
-    anchoredAt,
+    openedData.start.identity.directoryId,
+    { ...lastLogPosition(openedData.start).at, incarnation: openedData.start.incarnation, nonce: openedData.bootNonce },
+    anchorFileChangedAt,
   );
-  const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
-  await disk.start();
+  const diskSpace = stack.use(new DiskSpace(options.dataDir, systemClock));
+  await diskSpace.start();
   stack.use(await watchCredentials(options, s3Expiries));
   const transferLeadership = async (): Promise<void> =>
     lateBound.node?.transferLeadership(leadershipTransferMs(options));
   const status = (): NodeStatus | undefined => lateBound.node?.status();
   const connections = await connectAndLockId(options, stack, { ...environment, status, transferLeadership });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
-  const isNew = options.initialClusterState !== "existing";
-  if (isNew) changeRecord(options.dataDir, markActive);
-  const awaitedMembers = (): string[] => {
-    const { members } = lateBound.node?.membership ?? data.membership;
+  const isNewMember = options.initialClusterState !== "existing";
+  if (isNewMember) changeRecord(options.dataDir, markActive);
+  const listUnstartedRestoredMembers = (): string[] => {
+    const { members } = lateBound.node?.membership ?? openedData.membership;
     return lineage.origin === undefined
       ? []
       : members.flatMap((member) => (hasEverStarted(member) ? [] : hexId(member.id)));
@@ -228,9 +236,9 @@ export async function startNode(
         ...environment,
         ...connections,
         clock: systemClock,
-        status: () => status() ?? statusFromDisk(options, data),
+        status: () => status() ?? statusFromDisk(options, openedData),
         writes: () => {
-          const membership = lateBound.node?.membership ?? data.membership;
+          const membership = lateBound.node?.membership ?? openedData.membership;
           return {
             writtenAfter: lateBound.timeline?.newestWrite.earliest ?? 0,
             isUnused: membership.isUnused === true || precedesRecovery(lineage, membership),
@@ -244,19 +252,20 @@ export async function startNode(
         respondToSurvey: (): Promise<void> =>
           respondToSurvey(options.dataDir, () => surveyMembers(node, timeline, connections)),
         release: () => lateBound.node?.unfence(),
-        isMissingRestoredMembers: () => awaitedMembers().length > 0,
+        isMissingRestoredMembers: () => listUnstartedRestoredMembers().length > 0,
         mayBeReplaced: (): boolean =>
           node.hasStandbys &&
           (peerProber.unreachableIds.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
   );
-  // A state from before a recovery lists the lost voters, and asking them would only prolong the outage.
-  const isFirstStart = precedesRecovery(lineage, data.membership);
-  if (!isNew && !isFirstStart) await rivalMonitor.checkVoters();
-  const isRecentRecovery = isFirstStart && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
-  if (!isNew && !isRecentRecovery && data.repairUntil === undefined) await rivalMonitor.awaitPredecessor();
-  await data.begin();
+  // A state from before a recovery still lists the lost voters, and querying them would only prolong the
+  // outage.
+  const isFirstStartAfterRecovery = precedesRecovery(lineage, openedData.membership);
+  if (!isNewMember && !isFirstStartAfterRecovery) await rivalMonitor.checkVoters();
+  const isRecentRecovery = isFirstStartAfterRecovery && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
+  if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined) await rivalMonitor.awaitPredecessor();
+  await openedData.begin();
 
   const peerProber = stack.use(
     new RoundTripProber(
@@ -264,62 +273,62 @@ export async function startNode(
       { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
-  const sources = stack.use(
+  const backupSourcesFile = stack.use(
     new SourcesFile(
       { ...options, directory: environment.host.dataDirOption },
       s3FilesFromEnv(process.env),
       systemClock,
     ),
   );
-  const voters = (): number | undefined =>
+  const countVoters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
   const expectedVoters = stack.use(
     new ExpectedVoters(
       { ...lineage, directory: environment.host.dataDirOption },
-      { clock: systemClock, voters },
+      { clock: systemClock, voters: countVoters },
     ),
   );
   const metrics = new MetricRegistry();
-  const waits = waitHistograms();
+  const waitTimeHistograms = waitHistograms();
   registerNodeMetrics(metrics, options, {
     meters,
     counts: () => node.counts,
     standbys: () => node.standbys,
     witness: () => node.witness.status,
-    quarantinedWrites: () => quarantined.writes,
+    quarantinedWrites: () => quarantinedDirectories.writes,
     recovery: () => ({
       command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
       split: rivalMonitor.otherCluster?.split,
       missingVoters:
-        expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (voters() ?? 1),
+        expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (countVoters() ?? 1),
     }),
     peerProber,
-    waits,
-    disk,
+    waits: waitTimeHistograms,
+    disk: diskSpace,
   });
-  const quarantined = new QuarantinedDirectories(
+  const quarantinedDirectories = new QuarantinedDirectories(
     [...listQuarantined(options.dataDir), ...(environment.quarantined ?? [])],
     systemClock,
   );
-  const identities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
+  const lineageIdentities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
     (identity) => ({
       ...identity,
       clusterId: hexId(identity.clusterId),
     }),
   );
-  const { timeline, historyAges } = openTimeline(options, data, stack, {
+  const { timeline, historyAges } = openTimeline(options, openedData, stack, {
     ...connections,
     raft: (): RaftStatus => node.raftStatus,
   });
-  const node: RaftNode = createNode(options, environment, data, {
+  const node: RaftNode = createNode(options, environment, openedData, {
     ...connections,
-    waits,
+    waits: waitTimeHistograms,
     metrics: () => metrics.text(),
     surroundings: () => rivalMonitor.surroundings,
     isFenced: rivalMonitor.isFenced,
     failover: createFailoverHooks(environment),
     machine: () => ({
-      ...collectMachineStatus(options, meters, disk.last),
+      ...collectMachineStatus(options, meters, diskSpace.last),
       process: describeProcess(connections.transport),
       credentials: credentialExpiries(),
       otherCluster: rivalMonitor.otherCluster,
@@ -327,18 +336,18 @@ export async function startNode(
       peerUrls: options.peerUrls,
       vacated: rivalMonitor.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
-      histories: identities,
+      histories: lineageIdentities,
       restoredRevision: lineage.origin?.revision,
-      awaitedMembers: awaitedMembers(),
+      awaitedMembers: listUnstartedRestoredMembers(),
       silentMs: timeline.unresponsiveMs,
       unreached: peerProber.unreachableIds,
       roundTripsMs: peerProber.timesMs,
       expectedVoters: expectedVoters.unmetVoterCount,
-      ...(quarantined.writes.length > 0 && { keptWrites: quarantined.writes }),
+      ...(quarantinedDirectories.writes.length > 0 && { keptWrites: quarantinedDirectories.writes }),
     }),
-    backupsReported: (json) => sources.recordAgentReport(json),
+    backupsReported: (json) => backupSourcesFile.recordAgentReport(json),
     backupMemory: (query) =>
-      JSON.stringify({ starts, targets: sources.recordAndListTargets(query) } satisfies MemberBackupMemory),
+      JSON.stringify({ starts: startHistory, targets: backupSourcesFile.recordAndListTargets(query) } satisfies MemberBackupMemory),
     timeline,
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
@@ -346,8 +355,8 @@ export async function startNode(
   Object.assign(lateBound, { node, timeline });
   node.start();
   void rivalMonitor.run();
-  if (lineage.ancestors[0] !== undefined && !isNew) timeline.recovered(lineage.ancestors[0]);
-  for (const writes of quarantined.writes) {
+  if (lineage.ancestors[0] !== undefined && !isNewMember) timeline.recovered(lineage.ancestors[0]);
+  for (const writes of quarantinedDirectories.writes) {
     timeline.recordQuarantinedWrites(writes);
     logger.warn(`this member keeps ${revisionRangeText(writes)}, which the cluster lacks`, {
       remedy: remedyText({ kind: "read-kept-writes", path: writes.path }),
@@ -358,10 +367,10 @@ export async function startNode(
     return writeStopMarker(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
-  const threads = stack.use(new ThreadWatchdog(data.pulses, systemClock));
-  return runningNode(node, options, {
+  const threadWatchdog = stack.use(new ThreadWatchdog(openedData.pulses, systemClock));
+  return createRunningNode(node, options, {
     ...connections,
-    threads,
+    threads: threadWatchdog,
     metrics,
     logger,
     rivalMonitor,
@@ -392,19 +401,19 @@ async function surveyMembers(
   connections: Connections,
 ): Promise<RunningSurvey> {
   const { memberId, clusterId, members } = node.status();
-  const others = await Promise.all(
+  const otherStatuses = await Promise.all(
     members.flatMap(({ id }) => (id === memberId ? [] : queryNodeStatus(id, connections))),
   );
   return {
-    statuses: [node.status(), ...others.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
+    statuses: [node.status(), ...otherStatuses.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
     writtenAt: timeline.newestWrite.latest,
   };
 }
 
-/** Returns the status of a member that doesn't run yet. */
+/** Builds a member's status from its data on disk, for use before the node runs. */
 function statusFromDisk(
   options: NodeOptions,
-  { start, position, membership }: OpenData,
+  { start: logStart, position, membership }: OpenData,
 ): ReturnType<RivalClusterMonitorDependencies["status"]> {
   const initialMembers = options.initialCluster.map((initialMember) => ({
     peerUrls: [],
@@ -414,7 +423,7 @@ function statusFromDisk(
   }));
   return {
     revision: position.revision,
-    lastIndex: lastLogPosition(start).at.index,
+    lastIndex: lastLogPosition(logStart).at.index,
     appliedIndex: position.index as LogIndex,
     leader: undefined,
     members: membership.isBootstrapped ? listMembers(membership) : initialMembers,
@@ -442,7 +451,7 @@ function openTimeline(
   };
 }
 
-function runningNode(
+function createRunningNode(
   node: RaftNode,
   options: NodeOptions,
   dependencies: Connections & {
@@ -455,18 +464,18 @@ function runningNode(
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned, threads, rivalMonitor, timeline } = dependencies;
-  const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
+  const { transport, subjects, metrics, logger, owned: ownedResources, threads, rivalMonitor, timeline } = dependencies;
+  const diskProbe = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId, clusterId, lineage, dataDir } = options;
   const clusterIdentity = { clusterId, mark: lineage?.mark };
   const stop = async (): Promise<void> => {
     const isLeader = (): boolean => node.status().leader === memberId;
     const isOnlyVoter = node.status().members.filter(hasVote).length <= 1;
-    const hasLed = isLeader() && !isOnlyVoter;
+    const wasLeaderWithPeers = isLeader() && !isOnlyVoter;
     await node.prepareStop(leadershipTransferMs(options));
-    if (hasLed && isLeader()) logger.warn("nobody has taken the leadership over in time");
-    else if (hasLed) logger.info("handed the leadership over", { term: node.status().term });
-    await owned.disposeAsync();
+    if (wasLeaderWithPeers && isLeader()) logger.warn("nobody has taken the leadership over in time");
+    else if (wasLeaderWithPeers) logger.info("handed the leadership over", { term: node.status().term });
+    await ownedResources.disposeAsync();
     await node.witness.stopped;
   };
   return {
@@ -484,12 +493,12 @@ function runningNode(
     ),
     diskCheck: {
       name: "disk",
-      run: (verdict) => (threads.stalled === undefined ? disk.check(verdict) : verdict(threads.stalled)),
+      run: (reportVerdict) => (threads.stalled === undefined ? diskProbe.check(reportVerdict) : reportVerdict(threads.stalled)),
     },
     threadCheck: synchronousCheck("threads", () => threads.stuck),
     isLeaderAtOtherSite: () => node.isLeaderAtOtherSite,
     keepHistoryFrom: (revision) => node.keepHistoryFrom(revision),
-    setReportProvider: (create) => node.setReportProvider(create),
+    setReportProvider: (createReport) => node.setReportProvider(createReport),
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),
@@ -498,13 +507,14 @@ function runningNode(
     requestFromLeader: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     unreachableIds: () => dependencies.peerProber.unreachableIds,
-    probe: (member, settled) => node.probe(member, PROBE_TIMING.responseTimeoutMs, settled),
+    probe: (member, onResult) => node.probe(member, PROBE_TIMING.responseTimeoutMs, onResult),
     otherCluster: () => rivalMonitor.otherCluster,
     mayBeClone: () => rivalMonitor.mayBeClone,
     retire: async (hasOwnWrites) => {
       rivalMonitor[Symbol.dispose]();
       node.stop();
-      // Healing moves the data, and then reports their new path.
+      // With `--auto-heal`, the next start quarantines the data and reports their new path, so nothing is
+      // recorded here.
       if (hasOwnWrites && !options.autoHeal)
         timeline.recordQuarantinedWrites({
           path: `${dataDir} (until a healing quarantines it)`,
@@ -522,7 +532,7 @@ function runningNode(
 
 function createNode(
   options: NodeOptions,
-  { logger, tracer, removed, outdated, onCorrupt: corrupt, rolledBack }: NodeEnvironment,
+  { logger, tracer, removed, outdated, onCorrupt, rolledBack }: NodeEnvironment,
   data: OpenData,
   connections: Connections &
     Pick<
@@ -553,7 +563,7 @@ function createNode(
     removed,
     outdated,
     rolledBack,
-    onCorrupt: (why) => corrupt({ part: "state", why }),
+    onCorrupt: (why) => onCorrupt({ part: "state", why }),
     witness: {
       open: (address) => openWitnessStore(address, (text) => logger.warn(text)),
       randomName: () => randomBytes(16).toString("hex"),

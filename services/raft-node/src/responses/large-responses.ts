@@ -4,12 +4,12 @@ import { encodeResponsePart, type ResponsePartRequest } from "@quorate/wire";
 import type { ResponsePartsMessage, ResponsePartsReport } from "../messages/applier-messages";
 
 /**
- * A response is dropped after this long without a request for it. A gateway repeats its request as long as
- * its client waits.
+ * A stored response is dropped if no gateway has requested it for this long. A gateway repeats its request
+ * for as long as its client waits.
  */
 const IDLE_TIMEOUT_MS = 60_000;
 
-/** The part that tells a gateway that this member no longer has the response. */
+/** A sentinel part, which tells a gateway that this member no longer has the response. */
 const LOST_PART = { totalBytes: 0, content: EMPTY_BYTES };
 
 /** The pseudo part index of a request that asks only for the response's size. */
@@ -18,7 +18,9 @@ const SIZE_ONLY_INDEX = -1;
 type SendPart = (bytes: Uint8Array) => void;
 
 interface LargeResponse {
-  /** A part that has arrived at the gateway is `undefined`. */
+  /**
+   * The parts that are encoded so far. A part is replaced by `undefined` once the gateway has received it.
+   */
   readonly parts: (Uint8Array | undefined)[];
   totalBytes: number;
   /** The number of parts that the applier was asked for. */
@@ -33,8 +35,8 @@ interface LargeResponse {
 }
 
 /**
- * Large responses that gateways fetch from this member, a few parts at a time. So neither this member, the
- * broker nor the gateway holds a whole response, and Raft's messages pass between the parts.
+ * Serves large responses, which gateways fetch from this member a few parts at a time. This way no process
+ * has to hold a whole response in memory, and Raft messages can be sent between the parts.
  */
 export class LargeResponses {
   readonly #responses = new Map<bigint, LargeResponse>();
@@ -51,18 +53,22 @@ export class LargeResponses {
   }
 
   handleReport({ id, parts, totalBytes, complete }: ResponsePartsReport): void {
-    const isFirst = totalBytes === 0 && parts.length === 0 && !complete;
-    const response = this.#responses.get(id) ?? (isFirst ? this.#open(id) : undefined);
-    if (response === undefined) return; // the gateway does not need it any more
+    const isOpeningReport = totalBytes === 0 && parts.length === 0 && !complete;
+    const response = this.#responses.get(id) ?? (isOpeningReport ? this.#open(id) : undefined);
+    if (response === undefined) return; // the gateway no longer needs this response
     pushAll(response.parts, parts);
     response.totalBytes = totalBytes;
     response.complete = complete;
-    const ready = response.waiting.filter(({ index }) => isReady(response, index));
+    const readyRequests = response.waiting.filter(({ index }) => isReady(response, index));
     response.waiting = response.waiting.filter(({ index }) => !isReady(response, index));
-    for (const { index, send } of ready) send(encodePart(response, index));
+    for (const { index, send } of readyRequests) send(encodePart(response, index));
   }
 
-  /** @param send `undefined`: the gateway only tells which parts it still needs. */
+  /**
+   * Handles a gateway's request for one part of a large response.
+   *
+   * @param send Sends the part. `undefined` if the gateway only reports which parts it still needs.
+   */
   requestPart(
     { response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest,
     send: SendPart | undefined,
@@ -70,7 +76,7 @@ export class LargeResponses {
     const response = this.#responses.get(id);
     if (response === undefined) return send?.(encodeResponsePart(LOST_PART));
     response.lastRequestedAt = this.dependencies.clock.now();
-    if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, response, send);
+    if (isSizeOnly === true && send !== undefined) return this.#handleSizeRequest(id, response, send);
     const deliveredCount = Math.min(neededFrom, response.parts.length);
     for (; response.neededFrom < deliveredCount; response.neededFrom += 1)
       response.parts[response.neededFrom] = undefined;
@@ -84,11 +90,11 @@ export class LargeResponses {
   }
 
   close(): void {
-    for (const { expiryTimer: forgetting } of this.#responses.values()) forgetting?.cancel();
+    for (const { expiryTimer } of this.#responses.values()) expiryTimer?.cancel();
     this.#responses.clear();
   }
 
-  #requestSize(id: bigint, response: LargeResponse, send: SendPart): void {
+  #handleSizeRequest(id: bigint, response: LargeResponse, send: SendPart): void {
     if (isReady(response, SIZE_ONLY_INDEX)) return send(encodePart(response, SIZE_ONLY_INDEX));
     response.waiting.push({ index: SIZE_ONLY_INDEX, send });
     this.dependencies.applier.tell({
@@ -116,12 +122,15 @@ export class LargeResponses {
     return response;
   }
 
-  /** Each response has one timer, however often parts of it are requested. */
+  /**
+   * Sets the timer that drops an idle response. Requests don't reset the timer: when it fires, it is set
+   * again for the remaining time.
+   */
   #scheduleExpiry(id: bigint, response: LargeResponse, afterMs: number): void {
     const { clock } = this.dependencies;
     response.expiryTimer = clock.setTimer(afterMs, () => {
-      const leftMs = response.lastRequestedAt + IDLE_TIMEOUT_MS - clock.now();
-      if (leftMs > 0) this.#scheduleExpiry(id, response, leftMs);
+      const remainingMs = response.lastRequestedAt + IDLE_TIMEOUT_MS - clock.now();
+      if (remainingMs > 0) this.#scheduleExpiry(id, response, remainingMs);
       else this.#forget(id, response);
     });
   }
@@ -141,7 +150,8 @@ function isReady({ parts, totalBytes, complete }: LargeResponse, index: number):
 function encodePart({ parts, totalBytes }: LargeResponse, index: number): Uint8Array {
   const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeResponsePart({ totalBytes, content });
-  // A response that is too large for any client has no parts. Its size tells the gateway why.
+  // A response above `RESPONSE_BYTES_MAX` has no parts. The gateway gets its size, which explains the
+  // failure.
   return encodeResponsePart(
     totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART,
   );

@@ -17,14 +17,22 @@ import type {
 import { reportResponseFailure } from "./response-failure";
 
 export interface PartEncoderOptions {
-  /** The id of the first response. Must differ between starts, or a gateway could mix up two responses. */
+  /**
+   * The id of the first large response. It must differ between restarts, or a gateway could confuse two
+   * responses.
+   */
   readonly firstResponseId: bigint;
-  /** See `MemoryBudget`. Default: no limit. */
+  /**
+   * The memory budget for sorting ranges, shared by all open responses. See `MemoryBudget`. Default: no
+   * limit.
+   */
   readonly inMemoryResponseBytes?: number;
 }
 
 export interface PartEncoderDependencies {
-  /** Read again at each step, because a snapshot replaces the state machine. */
+  /**
+   * Holds the state machine. `stateMachine` must not be cached, because installing a snapshot replaces it.
+   */
   readonly state: {
     readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt" | "leaseKeysIfSmall" | "scanLeaseKeys">;
   };
@@ -35,11 +43,14 @@ export interface PartEncoderDependencies {
 interface OpenResponse {
   readonly id: bigint;
   readonly parts: ResponseParts;
-  /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
+  /**
+   * The oldest revision that this response reads from the store. Infinity if all its key-values are already
+   * in memory.
+   */
   readonly revision: Revision;
   /**
-   * The bytes of the key-values that were read before the response was opened. They stay in memory until it
-   * is closed.
+   * The size of the key-values that were read before the response was opened. These key-values stay in memory
+   * until the response is closed.
    */
   readonly bufferedBytes: number;
   readonly openedAt: number;
@@ -52,13 +63,14 @@ interface OpenResponse {
 }
 
 /**
- * How long a large response may delay the physical compaction: `idle` after its last part, and `all` in
- * total. After that a compaction may abort the response.
+ * How long a large response may delay the physical compaction of the revision that it reads. `idle` counts
+ * from the last request for a new part, and `all` from the opening of the response. After either limit, a
+ * compaction may abort the response.
  */
 export const RESPONSE_PIN_MS = { idle: 60_000, all: 300_000 };
 /**
- * How long a new response delays the compaction before its first request. A gateway that has received the
- * header says so within a second, so after this long it has probably missed the header.
+ * How long a new large response delays compaction while no gateway has requested a part of it. A gateway
+ * acknowledges the response's header within a second, so after this timeout the header was probably lost.
  */
 const FIRST_REQUEST_TIMEOUT_MS = 3000;
 /** A lease's keys are sent in parts if together they are larger than this. */
@@ -69,26 +81,29 @@ const INLINE_KEYS_BYTES_MAX = 256 * 1024;
  */
 export const SCAN_MS_MAX = 300_000;
 const NO_REVISION = Infinity as Revision;
-/** How often one step resumes the generator of a response. A step takes a few milliseconds. */
+/**
+ * The maximum number of `next()` calls on a response's generator in one encoding step. A step takes a few
+ * milliseconds.
+ */
 const RESUMES_PER_STEP = 4;
 const STEP_PAUSE_MS = 1;
 
 /**
- * Encodes the parts of large responses when a gateway asks for them, so that a response that waits takes
- * little memory. The responses take turns, and between two steps the applier does its other work.
+ * Encodes the parts of large responses on demand, so that a waiting response takes little memory. The open
+ * responses are encoded round-robin in short steps, and the applier does its other work between the steps.
  */
 export class PartEncoder {
   #nextId: bigint;
-  readonly #open = new Map<bigint, OpenResponse>();
+  readonly #openResponses = new Map<bigint, OpenResponse>();
   /** The responses of which a gateway has requested a part. They share the memory budget for sorting. */
-  readonly #started = new Set<OpenResponse>();
+  readonly #startedResponses = new Set<OpenResponse>();
   /** The responses that have more parts to encode, in round-robin order. */
-  readonly #due = new Set<OpenResponse>();
+  readonly #responsesToEncode = new Set<OpenResponse>();
   /** Callbacks that abort the responses which keep scans of the state open. */
   readonly #scanAborts = new Set<() => void>();
-  readonly #ranges: UnreadRangeReader;
+  readonly #rangeReader: UnreadRangeReader;
   #bufferedBytes = 0;
-  #isScheduled = false;
+  #isStepScheduled = false;
   #isPaused = false;
 
   constructor(
@@ -96,9 +111,9 @@ export class PartEncoder {
     private readonly dependencies: PartEncoderDependencies,
   ) {
     this.#nextId = options.firstResponseId;
-    const { inMemoryResponseBytes: wholeResponseBytes = Infinity } = options;
-    const sortedBytes = (): number => wholeResponseBytes / this.#started.size;
-    this.#ranges = new UnreadRangeReader(() => dependencies.state.stateMachine.current, { sortedBytes });
+    const { inMemoryResponseBytes = Infinity } = options;
+    const sortBudgetPerResponse = (): number => inMemoryResponseBytes / this.#startedResponses.size;
+    this.#rangeReader = new UnreadRangeReader(() => dependencies.state.stateMachine.current, { sortedBytes: sortBudgetPerResponse });
   }
 
   /**
@@ -107,10 +122,10 @@ export class PartEncoder {
    */
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
-    let oldest = Infinity;
-    for (const { revision, pinnedUntil: heldUntil } of this.#open.values())
-      if (now < heldUntil) oldest = Math.min(oldest, revision);
-    return oldest;
+    let oldestRevision = Infinity;
+    for (const { revision, pinnedUntil } of this.#openResponses.values())
+      if (now < pinnedUntil) oldestRevision = Math.min(oldestRevision, revision);
+    return oldestRevision;
   }
 
   /** The bytes of the key-values that open responses keep in memory. */
@@ -118,10 +133,14 @@ export class PartEncoder {
     return this.#bufferedBytes;
   }
 
-  /** @returns The id of the response. */
+  /**
+   * Registers a large response, whose parts are then encoded on demand.
+   *
+   * @returns The id of the response.
+   */
   openResponse(response: ResponseOp): bigint {
-    return this.#add(
-      responseParts(response, this.#ranges),
+    return this.#registerResponse(
+      responseParts(response, this.#rangeReader),
       oldestRevisionRead(response),
       retainedResponseBytes(response),
     );
@@ -136,38 +155,43 @@ export class PartEncoder {
       return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
     }
     const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
-    // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES`
-    // could move only once.
-    return { ok: true, bytes: new Uint8Array(0), large: this.#add(parts, NO_REVISION) };
+    // The empty header must be a new array, because its buffer is transferred to another thread. The shared
+    // buffer of `EMPTY_BYTES` could be transferred only once.
+    return { ok: true, bytes: new Uint8Array(0), large: this.#registerResponse(parts, NO_REVISION) };
   }
 
   /**
-   * Yields the parts with a lease's keys. The store has no history of those keys, so two scans, one to
-   * measure and one to encode, pin them as they are when the gateway requests the first part.
+   * Yields the encoded parts that list a lease's keys. The store keeps no history of a lease's keys, so this
+   * method opens two scans at the same moment: one to measure the size, and one to encode. Both see the keys
+   * as they are when the gateway requests the first part.
    *
-   * @param end Ends this generator, which closes the scans.
+   * @param abort Ends this generator, which closes the scans.
    */
-  *#scanLeaseKeys(lease: LeaseId, end: () => void): ResponseParts {
+  *#scanLeaseKeys(lease: LeaseId, abort: () => void): ResponseParts {
     const { state, clock } = this.dependencies;
     using sizeScan = state.stateMachine.scanLeaseKeys(lease);
     using encodeScan = state.stateMachine.scanLeaseKeys(lease);
-    const timer = clock.setTimer(SCAN_MS_MAX, end);
-    this.#scanAborts.add(end);
+    const timer = clock.setTimer(SCAN_MS_MAX, abort);
+    this.#scanAborts.add(abort);
     try {
       yield* leaseKeyParts(sizeScan, encodeScan);
     } finally {
       timer.cancel();
-      this.#scanAborts.delete(end);
+      this.#scanAborts.delete(abort);
     }
   }
 
-  /** @returns The id of the response. */
-  #add(parts: ResponseParts, revision: Revision, bufferedBytes = 0): bigint {
+  /**
+   * Stores a new open response, and reports it to the main thread.
+   *
+   * @returns The id of the response.
+   */
+  #registerResponse(parts: ResponseParts, revision: Revision, bufferedBytes = 0): bigint {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
     this.#nextId += 1n;
     this.#bufferedBytes += bufferedBytes;
-    this.#open.set(id, {
+    this.#openResponses.set(id, {
       id,
       parts,
       revision,
@@ -185,74 +209,74 @@ export class PartEncoder {
     return id;
   }
 
-  requestParts({ id, wantedParts: wanted, wantsSize }: ResponsePartsMessage): void {
-    const response = this.#open.get(id);
+  requestParts({ id, wantedParts, wantsSize }: ResponsePartsMessage): void {
+    const response = this.#openResponses.get(id);
     if (response === undefined) return;
-    if (wanted === undefined) return this.#close(response);
-    const { idle, all } = RESPONSE_PIN_MS;
-    const progressedAt = wanted > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
+    if (wantedParts === undefined) return this.#close(response);
+    const { idle: idlePinMs, all: totalPinMs } = RESPONSE_PIN_MS;
+    const progressedAt = wantedParts > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
     response.pinnedUntil = Math.min(
-      response.openedAt + all,
-      Math.max(response.pinnedUntil, progressedAt + idle),
+      response.openedAt + totalPinMs,
+      Math.max(response.pinnedUntil, progressedAt + idlePinMs),
     );
-    response.wantedParts = wanted;
+    response.wantedParts = wantedParts;
     response.wantsSize ||= wantsSize === true;
-    if (wanted > 0 || response.wantsSize) this.#started.add(response);
-    if (isDue(response)) this.#due.add(response);
-    this.#schedule();
+    if (wantedParts > 0 || response.wantsSize) this.#startedResponses.add(response);
+    if (needsEncoding(response)) this.#responsesToEncode.add(response);
+    this.#scheduleStep();
   }
 
-  /** Called before the state is closed or replaced. */
+  /** Suspends encoding, and aborts the open scans. Called before the state machine is closed or replaced. */
   pause(): void {
     this.#isPaused = true;
-    for (const end of this.#scanAborts) end();
+    for (const abortScan of this.#scanAborts) abortScan();
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#schedule();
+    this.#scheduleStep();
   }
 
   #close(response: OpenResponse): void {
     response.parts.return();
     this.#bufferedBytes -= response.bufferedBytes;
-    this.#open.delete(response.id);
-    this.#started.delete(response);
-    this.#due.delete(response);
+    this.#openResponses.delete(response.id);
+    this.#startedResponses.delete(response);
+    this.#responsesToEncode.delete(response);
   }
 
-  #schedule(): void {
-    if (this.#isScheduled || this.#due.size === 0) return;
-    this.#isScheduled = true;
+  #scheduleStep(): void {
+    if (this.#isStepScheduled || this.#responsesToEncode.size === 0) return;
+    this.#isStepScheduled = true;
     this.dependencies.clock.setTimer(STEP_PAUSE_MS, () => this.#step());
   }
 
   #step(): void {
-    this.#isScheduled = false;
-    const [response] = this.#due;
+    this.#isStepScheduled = false;
+    const [response] = this.#responsesToEncode;
     if (response === undefined || this.#isPaused) return;
     // Start the timer before the work, so that the pause overlaps it and a single response isn't slowed down.
-    this.#schedule();
-    this.#due.delete(response);
+    this.#scheduleStep();
+    this.#responsesToEncode.delete(response);
     const parts: Uint8Array[] = [];
-    const complete = this.#encode(response, parts);
+    const isComplete = this.#encode(response, parts);
     const { id, totalBytes } = response;
-    if (complete) this.#close(response);
-    else if (isDue(response)) this.#due.add(response);
-    if (parts.length > 0 || complete || (response.wantsSize && !isDue(response)))
-      this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });
+    if (isComplete) this.#close(response);
+    else if (needsEncoding(response)) this.#responsesToEncode.add(response);
+    if (parts.length > 0 || isComplete || (response.wantsSize && !needsEncoding(response)))
+      this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete: isComplete });
   }
 
   /**
-   * Adds the next parts of the response to `parts`.
+   * Encodes the next parts of the response, and appends them to `parts`.
    *
-   * @returns True if no more will follow.
+   * @returns True if the response has no further parts.
    */
   #encode(response: OpenResponse, parts: Uint8Array[]): boolean {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(response.revision)) return true;
     try {
-      for (let left = RESUMES_PER_STEP; left > 0 && isDue(response); left -= 1) {
+      for (let resumesLeft = RESUMES_PER_STEP; resumesLeft > 0 && needsEncoding(response); resumesLeft -= 1) {
         const { done, value } = response.parts.next();
         if (done === true) return true;
         if (typeof value === "number") response.totalBytes = value;
@@ -269,8 +293,8 @@ export class PartEncoder {
   }
 }
 
-function isDue({ encodedParts: encoded, wantedParts: wanted, wantsSize, totalBytes }: OpenResponse): boolean {
-  return encoded < wanted || (wantsSize && totalBytes === 0);
+function needsEncoding({ encodedParts, wantedParts, wantsSize, totalBytes }: OpenResponse): boolean {
+  return encodedParts < wantedParts || (wantsSize && totalBytes === 0);
 }
 
 function oldestRevisionRead(op: ResponseOp): Revision {

@@ -20,24 +20,30 @@ import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface ReadExecutorOptions {
   /**
-   * Limits for the ranges of one ReadRequest: bytes of responses, and rows read or counted. They keep reads
-   * from delaying the applier.
+   * The limits for the ranges of one ReadRequest: the size of the responses, and the number of rows that are
+   * read or counted. The limits keep reads from delaying the applier. A larger range is read in several
+   * slices.
    */
   readonly sliceBytesMax: number;
   readonly sliceRowsMax: number;
-  /** The byte limit that applies instead if the gateway would only concatenate the slices. */
+  /** Replaces `sliceBytesMax` for requests whose slices the gateway only concatenates. */
   readonly largeSliceBytesMax: number;
 }
 
 export interface ReadExecutorDependencies {
-  /** Read again at each step, because a snapshot replaces the state machine. */
+  /**
+   * Holds the state machine. `stateMachine` must not be cached, because installing a snapshot replaces it.
+   */
   readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "mayReadAndWrite" | "position"> };
   readonly encoder: ResultEncoder;
   readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
-  /** Default: new memory for each response. */
+  /** A pool of reusable response buffers. Default: a new buffer is allocated for each response. */
   readonly memory?: ResponseBufferPool;
-  /** The key-value cache. It is notified when no slice refers to its rows, so that it may evict some. */
+  /**
+   * The key-value cache. `trim` is called when no range result refers to cached rows any more, so that the
+   * cache may evict rows.
+   */
   readonly cache?: { trim(): void };
 }
 
@@ -54,7 +60,7 @@ interface PendingRead {
 interface ReadJob {
   readonly pending: PendingRead;
   readonly context: ResponseContext;
-  /** The last entry that the state includes. */
+  /** The index of the last log entry that was applied when the read started. */
   readonly index: number;
 }
 
@@ -66,13 +72,19 @@ interface SteppedRead extends ReadJob {
 }
 
 /**
- * How many multi-step reads may run at the same time, since each may buffer a large response. Further ones
- * wait.
+ * The maximum number of multi-step reads that run concurrently, since each may buffer a large response.
+ * Further multi-step reads wait.
  */
 const STEPPED_READS_MAX = 4;
-/** In a long request with at most this many reads, each read gets a minimum share of the rows. */
-const FEW_READS = 8;
-/** After a short read or an applied entry, more such work is expected for this many turns. */
+/**
+ * If a long request has at most this many reads, the row budget is divided so that each read gets a minimum
+ * share.
+ */
+const ROW_SHARING_READS_MAX = 8;
+/**
+ * After a short read or an applied entry, the executor assumes for this many scheduling turns that long reads
+ * compete with other work.
+ */
 const CONTENDED_TURNS = 16;
 /** The fraction of one request's row limit that a step may read. */
 const STEP_FRACTION = 1 / 4;
@@ -84,27 +96,28 @@ const TURN_PAUSE_MS = 1;
  */
 const STEPPED_READ_TIMEOUT_MS = 10_000;
 /**
- * The result of a deferred transaction. The gateway only checks whether there is a `next`, and then sends the
- * transaction again.
+ * The result for a transaction that was deferred and not run. The content of `next` is a dummy: the gateway
+ * only checks that `next` is present, and then sends the transaction again.
  */
 const DEFERRED_RESULT: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
 
 /**
- * Answers reads from the applied state. Short ones are answered at once. Long ones take turns, and between
- * two turns short reads are answered and entries applied. A sorted range or a transaction that is too large
- * for one turn is read in steps, and shows the state at its beginning.
+ * Serves reads from the applied state. Short reads are answered at once. Long reads are queued and run in
+ * scheduling turns; between two turns, short reads are answered and entries are applied. A sorted range or a
+ * transaction that is too large for one turn is read in several steps, and sees the state as of its first
+ * step.
  */
 export class ReadExecutor {
   /**
-   * The queue of long requests and multi-step reads. The gateways have put them in a fair order, and each
-   * sends only a few at a time.
+   * The queue of long requests and multi-step reads. FIFO order is enough, because the gateways already order
+   * their requests fairly, and each gateway sends only a few at a time.
    */
   readonly #queue = new Deque<PendingRead | SteppedRead>();
-  #steppedCount = 0;
-  /** Reads that begin their steps when another one has ended. */
-  readonly #waiting = new Deque<PendingRead>();
-  /** What long reads have used in this turn, as a fraction of the limits for one request. */
-  #spentFraction = 0;
+  #activeSteppedReadCount = 0;
+  /** Multi-step reads that wait because `STEPPED_READS_MAX` others are running. */
+  readonly #waitingSteppedReads = new Deque<PendingRead>();
+  /** The budget that long reads have used in this turn, as a fraction of the limits for one request. */
+  #spentBudgetFraction = 0;
   /** Whether a short read was served since the last turn. */
   #hasShortReads = false;
   /** The applied index at the last turn. If it has changed, entries were applied since. */
@@ -114,9 +127,9 @@ export class ReadExecutor {
    * work.
    */
   #contendedTurnsLeft = 0;
-  #isScheduled = false;
+  #isTurnScheduled = false;
   #isPaused = false;
-  readonly #offers = new JobOffers();
+  readonly #jobOffers = new JobOffers();
 
   constructor(
     private readonly options: ReadExecutorOptions,
@@ -124,69 +137,77 @@ export class ReadExecutor {
   ) {}
 
   respond(message: ReadMessage): void {
-    const pending = { message, request: decodeReadRequest(message.request) };
-    if (pending.request.length === undefined) {
+    const pendingRead = { message, request: decodeReadRequest(message.request) };
+    if (pendingRead.request.length === undefined) {
       this.#hasShortReads = true;
-      return void this.#execute(pending);
+      return void this.#execute(pendingRead);
     }
-    this.#schedule();
-    if (this.#queue.size > 0 || this.#spentFraction >= STEP_FRACTION) this.#queue.push(pending);
-    else this.#spentFraction += this.#execute(pending);
+    this.#scheduleTurn();
+    if (this.#queue.size > 0 || this.#spentBudgetFraction >= STEP_FRACTION) this.#queue.push(pendingRead);
+    else this.#spentBudgetFraction += this.#execute(pendingRead);
   }
 
-  /** Called before a snapshot replaces the state. Reads in steps start again on the new state. */
+  /**
+   * Suspends the queued reads before a snapshot replaces the state. Multi-step reads later restart on the new
+   * state.
+   */
   pause(): void {
     this.#isPaused = true;
-    for (const next of this.#queue.drain()) {
-      if ("unfinished" in next) next.unfinished.run[Symbol.dispose]();
-      this.#queue.push("unfinished" in next ? next.pending : next);
+    for (const queuedRead of this.#queue.drain()) {
+      if ("unfinished" in queuedRead) queuedRead.unfinished.run[Symbol.dispose]();
+      this.#queue.push("unfinished" in queuedRead ? queuedRead.pending : queuedRead);
     }
-    this.#steppedCount = 0;
+    this.#activeSteppedReadCount = 0;
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#schedule();
+    this.#scheduleTurn();
   }
 
   /**
    * Runs the reads of a request, and reports their results.
    *
-   * @returns The fraction of the limits for one request that it has used.
+   * @returns The budget that the reads have used, as a fraction of the limits for one request.
    */
-  #execute(pending: PendingRead): number {
-    const { reads, answerAs, takesLarge = false, length } = pending.request;
-    const context = { answerAs, raftTerm: pending.message.raftTerm };
+  #execute(pendingRead: PendingRead): number {
+    const { reads, answerAs, takesLarge = false, length } = pendingRead.request;
+    const context = { answerAs, raftTerm: pendingRead.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
-    const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
-    // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits
-    // for each.
+    const byteLimit = takesLarge ? largeSliceBytesMax : sliceBytesMax;
+    // Smaller slices need more requests. That cost is accepted only if long reads fill every turn while other
+    // work is waiting.
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
-    const rows = length === "steps" || isContended ? this.#stepRows : sliceRowsMax;
-    const budget: RangeBudget = { bytes, rows };
-    const job = { pending, context, index: this.dependencies.state.stateMachine.position.index };
+    const rowLimit = length === "steps" || isContended ? this.#rowsPerStep : sliceRowsMax;
+    const budget: RangeBudget = { bytes: byteLimit, rows: rowLimit };
+    const job = { pending: pendingRead, context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
-    // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent
-    // again and again without progress.
-    const rowsMin =
-      length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
+    // If the request has only a few long reads, each read is guaranteed some rows. Otherwise the gateway
+    // might resend the last read again and again without progress.
+    const rowsPerReadMin =
+      length === "long" && reads.length <= ROW_SHARING_READS_MAX ? Math.floor(rowLimit / reads.length) : -Infinity;
     let addedRows = 0;
     for (const read of reads) {
-      addedRows += Math.max(0, rowsMin - budget.rows);
-      budget.rows = Math.max(budget.rows, rowsMin);
+      addedRows += Math.max(0, rowsPerReadMin - budget.rows);
+      budget.rows = Math.max(budget.rows, rowsPerReadMin);
       const result = this.#read(read, job, budget);
       if (result === undefined) return STEP_FRACTION;
       results.push(result);
     }
     this.#reportResults(job, results);
-    return (rows + addedRows - budget.rows) / sliceRowsMax + (bytes - budget.bytes) / sliceBytesMax;
+    return (rowLimit + addedRows - budget.rows) / sliceRowsMax + (byteLimit - budget.bytes) / sliceBytesMax;
   }
 
-  get #stepRows(): number {
+  get #rowsPerStep(): number {
     return Math.ceil(this.options.sliceRowsMax * STEP_FRACTION);
   }
 
-  /** @returns `undefined` for a read that is answered after its steps. It is alone in its request. */
+  /**
+   * Runs one read of a request.
+   *
+   * @returns `undefined` if the read continues in steps and is answered later. Such a read is the only one in
+   *   its request.
+   */
   #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
       const command = decodeRead(read);
@@ -195,17 +216,19 @@ export class ReadExecutor {
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.pending.request;
-      const isUnread = inParts === true && command.kind === "slice";
-      const outcome = isUnread
+      const isReadLazily = inParts === true && command.kind === "slice";
+      const outcome = isReadLazily
         ? stateMachine.read({ ...command, kind: "unread" }, budget)
         : (this.#readOfferedJobs(command, read.bytes, budget) ?? stateMachine.read(command, budget));
       if (!("run" in outcome)) return this.dependencies.encoder.encodeRead(outcome, job.context);
       if (reads.length === 1 && length !== "long")
         return this.#startSteppedRead({ ...job, unfinished: outcome });
-      // The other reads must not wait for this one. It gets an empty response, and the gateway asks again.
+      // The other reads of the request must not wait for this multi-step read. So this read gets an empty
+      // response, and the gateway requests it again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
-      // A transaction of single keys comes as a short read, and for those the gateway doesn't ask again.
+      // A transaction of single keys arrives as a short read. The gateway doesn't resend short reads, so this
+      // one is run without a row limit.
       return length === "long"
         ? DEFERRED_RESULT
         : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });
@@ -224,47 +247,47 @@ export class ReadExecutor {
     const offerRequest = decodeOfferRequest(bytes);
     return (
       offerRequest &&
-      this.#offers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
+      this.#jobOffers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
     );
   }
 
   #startSteppedRead(read: SteppedRead): undefined {
     read.pending.deadline ??= this.dependencies.clock.now() + STEPPED_READ_TIMEOUT_MS;
-    if (this.#steppedCount < STEPPED_READS_MAX) {
-      this.#steppedCount += 1;
+    if (this.#activeSteppedReadCount < STEPPED_READS_MAX) {
+      this.#activeSteppedReadCount += 1;
       this.#queue.push(read);
-      this.#schedule();
+      this.#scheduleTurn();
       return;
     }
     read.unfinished.run[Symbol.dispose]();
-    this.#waiting.push(read.pending);
+    this.#waitingSteppedReads.push(read.pending);
   }
 
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
     this.dependencies.clock.setTimer(TURN_PAUSE_MS, () => this.#runTurn());
   }
 
   #runTurn(): void {
-    this.#isScheduled = false;
-    this.#spentFraction = 0;
+    this.#isTurnScheduled = false;
+    this.#spentBudgetFraction = 0;
     if (this.#isPaused) return;
     const { index } = this.dependencies.state.stateMachine.position;
     this.#contendedTurnsLeft =
       this.#hasShortReads || index !== this.#indexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
     this.#hasShortReads = false;
     this.#indexAtLastTurn = index;
-    if (this.#steppedCount < STEPPED_READS_MAX && this.#waiting.size > 0)
-      this.#queue.push(this.#waiting.shift()!);
+    if (this.#activeSteppedReadCount < STEPPED_READS_MAX && this.#waitingSteppedReads.size > 0)
+      this.#queue.push(this.#waitingSteppedReads.shift()!);
     if (this.#queue.size === 0) return;
     // Start the timer before the work, so that the pause overlaps it and a single client isn't slowed down.
-    this.#schedule();
-    while (this.#spentFraction < STEP_FRACTION) {
-      const next = this.#queue.shift();
-      if (next === undefined) return;
+    this.#scheduleTurn();
+    while (this.#spentBudgetFraction < STEP_FRACTION) {
+      const queuedRead = this.#queue.shift();
+      if (queuedRead === undefined) return;
       try {
-        this.#spentFraction += "unfinished" in next ? this.#step(next) : this.#execute(next);
+        this.#spentBudgetFraction += "unfinished" in queuedRead ? this.#step(queuedRead) : this.#execute(queuedRead);
       } catch (error) {
         reportResponseFailure(this.dependencies.reports, "a read request", error); // the gateway asks again
       }
@@ -272,27 +295,27 @@ export class ReadExecutor {
   }
 
   #step(read: SteppedRead): number {
-    const isLate = this.dependencies.clock.now() >= read.pending.deadline!;
-    const result = isLate ? TIMED_OUT_RESULT : this.#runStep(read);
+    const isPastDeadline = this.dependencies.clock.now() >= read.pending.deadline!;
+    const result = isPastDeadline ? TIMED_OUT_RESULT : this.#runStep(read);
     if (result === undefined) this.#queue.push(read);
     else {
       read.unfinished.run[Symbol.dispose]();
-      this.#steppedCount -= 1;
+      this.#activeSteppedReadCount -= 1;
       this.#reportResults(read, [result]);
     }
     return STEP_FRACTION;
   }
 
-  #runStep({ unfinished, context: to }: SteppedRead): Result | RangeResult | undefined {
+  #runStep({ unfinished, context }: SteppedRead): Result | RangeResult | undefined {
     const { kind, run } = unfinished;
     try {
-      const stepResult = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
+      const stepResult = run.step({ bytes: this.options.sliceBytesMax, rows: this.#rowsPerStep });
       if (stepResult === undefined) return undefined;
       if ("error" in stepResult) return { ok: false, failure: failureOf(stepResult.error) };
       const { response } = stepResult;
       return this.dependencies.encoder.encodeRead(
         "kvs" in response ? { ok: true, kind: "range", response } : { ok: true, kind: "txn", response },
-        to,
+        context,
       );
     } catch (error) {
       const description = kind === "long-txn" ? "a txn" : "a sorted range";
@@ -301,9 +324,9 @@ export class ReadExecutor {
     }
   }
 
-  #reportResults({ pending: asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
+  #reportResults({ pending, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
-    this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
+    this.dependencies.reports.tell({ kind: "read-answer", id: pending.message.id, bytes, index });
     this.dependencies.cache?.trim();
   }
 }

@@ -23,16 +23,17 @@ export interface ReaderDependencies {
 }
 
 /**
- * A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not
- * stuck.
+ * The maximum number of attempts at a read. The reader thread retries a read if entries were applied while it
+ * was reading. If that happens this often, the applier is making progress and can answer the read itself.
  */
 const ATTEMPTS_MAX = 3;
 /** The reader's state machine has no cache, because it is created again for each read. */
 const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
 
 /**
- * Answers reads while the applier is busy with a large entry, from the state before that entry. The applier
- * gets every read too, so the reader may ignore a read that it can't answer.
+ * Runs in the reader thread, and answers reads while the applier is busy with a large entry. It reads the
+ * state from before that entry. The applier receives every read too, so the reader may ignore a read that it
+ * can't answer.
  */
 export class ReaderActor implements Actor<ReaderMessage> {
   readonly #encoder: ResultEncoder;
@@ -45,11 +46,12 @@ export class ReaderActor implements Actor<ReaderMessage> {
   }
 
   receive(message: ReaderMessage): void {
-    // Transactions and lease lists have no budget. They could keep the state open for too long.
+    // Skip transactions and lease lists: their work is unbounded, so they could keep the state open for too
+    // long.
     const { reads, inParts } = decodeReadRequest(message.request);
     if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
-    if (inParts === true) return; // only the applier sends parts
-    // Only the applier knows the offers of jobs.
+    if (inParts === true) return; // only the applier sends responses in parts
+    // Only the applier tracks which jobs of a work queue were offered to clients.
     if (reads.some(({ bytes }) => hasOfferRequest(bytes))) return;
     const readsLeases = reads.some(({ kind }) => kind === "lease-access");
     const report = this.dependencies.read((view) => this.#respond(view, message, readsLeases));
@@ -75,9 +77,9 @@ export class ReaderActor implements Actor<ReaderMessage> {
       });
       executor.respond(message);
       executor.pause(); // the applier answers a sorted range that takes several steps
-      // The engine shows the newest version of each row, so the rows are consistent only if nothing was
-      // applied meanwhile. The marker of an unfinished entry is read before the position, because the batch
-      // that removes the marker also changes the position.
+      // The storage engine shows the newest version of each row, so the rows are consistent only if nothing
+      // was applied during the read. The marker of a partly applied entry is checked before the applied
+      // index, because the write batch that removes the marker also advances the index.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;

@@ -15,20 +15,21 @@ export interface ReaderFallbackDependencies {
  */
 export const APPLYING_STALL_MS = 20;
 /**
- * The same limit for an applier that has no entries to apply. It is usually reading then, and a second thread
- * would only repeat its work.
+ * How long the applier may be unresponsive, while it has no entries to apply, before its reads also go to the
+ * reader thread. This limit is longer, because the applier is then usually reading, and a second thread would
+ * only repeat its work.
  */
 export const READING_STALL_MS = 100;
 
 /**
- * Passes messages on to the applier. While the applier is busy with a large entry and unresponsive, waiting
- * reads go to the reader thread as well. The first response counts.
+ * Forwards messages to the applier. While the applier is unresponsive because of a large entry, waiting reads
+ * are also sent to the reader thread. Whichever response arrives first is used.
  */
 export class ReaderFallback implements ActorRef<ApplierMessage> {
-  /** Reads that only the applier has, oldest first. */
-  readonly #waiting = new Map<number, { readonly message: ReaderMessage; readonly since: number }>();
+  /** The unanswered reads that were sent to the applier but not to the reader thread, oldest first. */
+  readonly #unansweredReads = new Map<number, { readonly message: ReaderMessage; readonly since: number }>();
   #lastReportAt = -Infinity;
-  #isScheduled = false;
+  #isStallCheckScheduled = false;
   /** The index of the last entry that was sent to the applier. */
   #lastSentIndex = 0;
   #appliedIndex = 0;
@@ -51,8 +52,8 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
   #trackRead(message: ReaderMessage): void {
     if (this.#isStalled && message.minIndex <= this.#appliedIndex)
       return this.dependencies.reader.tell(message);
-    this.#waiting.set(message.id, { message, since: this.dependencies.clock.now() });
-    this.#schedule(APPLYING_STALL_MS);
+    this.#unansweredReads.set(message.id, { message, since: this.dependencies.clock.now() });
+    this.#scheduleStallCheck(APPLYING_STALL_MS);
   }
 
   /** Must be called for each report of the applier. */
@@ -67,7 +68,7 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
       case "together":
         return report.reports.forEach((inner) => this.#trackReport(inner));
       case "read-answer":
-        return void this.#waiting.delete(report.id);
+        return void this.#unansweredReads.delete(report.id);
       case "applied":
         this.#appliedIndex = report.position.index;
         this.#isSyncing = report.isSyncing;
@@ -79,29 +80,29 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
     }
   }
 
-  #schedule(afterMs: number): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
+  #scheduleStallCheck(afterMs: number): void {
+    if (this.#isStallCheckScheduled) return;
+    this.#isStallCheckScheduled = true;
     const { clock, scheduler } = this.dependencies;
     // If this thread was busy, reports of the applier may be queued behind the timer. Posting the check lets
     // them arrive first.
-    clock.setTimer(afterMs, () => scheduler.post(() => this.#check()));
+    clock.setTimer(afterMs, () => scheduler.post(() => this.#checkForStall()));
   }
 
-  #check(): void {
-    this.#isScheduled = false;
+  #checkForStall(): void {
+    this.#isStallCheckScheduled = false;
     const isApplying = this.#isSyncing || this.#lastSentIndex > this.#appliedIndex;
-    const cutoff = this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
-    for (const [id, { message, since }] of this.#waiting) {
-      const leftMs = Math.max(since, this.#lastReportAt) - cutoff;
-      if (leftMs > 0) return this.#schedule(Math.min(Math.ceil(leftMs), APPLYING_STALL_MS));
+    const stallCutoffTime = this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
+    for (const [id, { message, since }] of this.#unansweredReads) {
+      const msUntilStalled = Math.max(since, this.#lastReportAt) - stallCutoffTime;
+      if (msUntilStalled > 0) return this.#scheduleStallCheck(Math.min(Math.ceil(msUntilStalled), APPLYING_STALL_MS));
       this.#isStalled = isApplying;
-      // The reader can't answer before the entry is applied, and starting it would only slow the applier
-      // down.
+      // This read needs an entry that is not applied yet. The reader thread could not answer it, and would
+      // only slow the applier down.
       if (isApplying && message.minIndex > this.#appliedIndex) continue;
-      this.#waiting.delete(id);
+      this.#unansweredReads.delete(id);
       this.dependencies.reader.tell(message);
     }
-    if (this.#waiting.size > 0) this.#schedule(APPLYING_STALL_MS);
+    if (this.#unansweredReads.size > 0) this.#scheduleStallCheck(APPLYING_STALL_MS);
   }
 }

@@ -3,10 +3,10 @@ import { isRequestFault } from "../disk/corruption";
 import type { ResponseFailedReport } from "../messages/applier-messages";
 
 /**
- * Reports an exception that was thrown while a response was made.
+ * Reports an exception that was thrown while a response was being built.
  *
- * @returns The reason for the client.
- * @throws The exception itself, if this member must not go on.
+ * @returns The error message for the client.
+ * @throws The same exception, if the error is fatal for this member.
  */
 export function reportResponseFailure(
   reports: ActorRef<ResponseFailedReport>,

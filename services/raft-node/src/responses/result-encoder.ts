@@ -11,15 +11,13 @@ import {
 import type { PartEncoder } from "./part-encoder";
 import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 
-/**
- * How to encode the response to a request: the API form that the gateway wants, and the term for the header.
- */
+/** The values for a response's header: the member id to report (`answerAs`), and the Raft term. */
 export interface ResponseContext {
   readonly answerAs: RespondAs;
   readonly raftTerm: Term;
 }
 
-/** The gateway fetches a larger response in parts. */
+/** The size above which the gateway fetches a response in parts. */
 const LARGE_RESPONSE_BYTES = 1024 * 1024;
 
 /**
@@ -28,8 +26,8 @@ const LARGE_RESPONSE_BYTES = 1024 * 1024;
  */
 export class ResultEncoder {
   /**
-   * @param parts Encodes large responses. Without it no response is sent in parts, so every outcome must have
-   *   all its key-values in memory.
+   * @param parts Encodes large responses in parts. Without this encoder, every outcome must have all its
+   *   key-values in memory.
    */
   constructor(
     private readonly encoder: ResponseEncoder,
@@ -51,12 +49,12 @@ export class ResultEncoder {
     encoder: ResponseEncoder,
     raftTerm: Term,
   ): Result | undefined {
-    const large = findLargeResponse(outcome);
-    if (large === undefined || this.parts === undefined) return undefined;
+    const largeResponse = findLargeResponse(outcome);
+    if (largeResponse === undefined || this.parts === undefined) return undefined;
     return {
       ok: true,
-      bytes: encoder.compact(large.response, raftTerm),
-      large: this.parts.openResponse(large),
+      bytes: encoder.compact(largeResponse.response, raftTerm),
+      large: this.parts.openResponse(largeResponse),
     };
   }
 }

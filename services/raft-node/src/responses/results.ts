@@ -32,14 +32,15 @@ export function encodeOutcome(encoder: ResponseEncoder, outcome: CommandOutcome,
     case "alarm":
       return { ok: true, bytes: encoder.alarms(response.response, raftTerm) };
     case "auth":
-      // All of them have only a header.
+      // The responses to all auth commands have only a header, like the response to a compaction.
       return { ok: true, bytes: encoder.compact(response.response, raftTerm) };
     case "quota":
       return { ok: true, bytes: encoder.quota(response.response, raftTerm) };
     case "lease-expire":
     case "lease-checkpoint":
     case "apply-report":
-      // The leader proposed it itself, and reads the outcome from the state.
+      // No client waits for these commands: the leader proposes them itself, and reads the outcome from the
+      // state.
       return { ok: true, bytes: EMPTY_BYTES };
     case "membership":
       return { ok: true, bytes: encodeMembers(response.response.membership, raftTerm) };

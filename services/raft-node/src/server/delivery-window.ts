@@ -1,23 +1,25 @@
 /**
- * Sequence numbers kept per sender. A message that arrives after this many later ones counts as a repetition.
+ * The maximum number of sequence numbers remembered per sender. A message that arrives after this many later
+ * messages is treated as a duplicate.
  */
 export const SEQUENCES_MAX = 8192;
-/** The most senders that are remembered. The least recently seen one is forgotten first. */
+/** The maximum number of senders that are remembered. The least recently seen sender is evicted first. */
 export const SENDERS_MAX = 1024;
 
 interface SenderWindow {
-  /** All numbers below this one count as delivered. */
+  /** All sequence numbers below this value count as delivered. */
   floor: number;
   readonly delivered: Set<number>;
 }
 
 /**
- * Drops messages that the broker delivers twice, however late. A repeated proposal would overwrite a newer
- * value with an old one. Refused requests count as delivered too, because their sender repeats them under
- * another number.
+ * Detects messages that the broker delivers twice, however late. A duplicate proposal would overwrite a newer
+ * value with an old one. Refused requests count as delivered too, because the sender retries them under a new
+ * sequence number.
  *
- * A restart forgets all numbers. This is safe, because the member leads again only in a later term. It
- * refuses requests for earlier terms with "restarted", since it may have accepted them before.
+ * A restart forgets all sequence numbers. This is safe, because the member can lead again only in a later
+ * term. The member refuses requests for earlier terms with "restarted", since it may have accepted them
+ * before the restart.
  */
 export class DeliveryWindow {
   readonly #senders = new Map<bigint, SenderWindow>();
@@ -28,38 +30,40 @@ export class DeliveryWindow {
    * @returns `false` if this sequence number of the sender was delivered before.
    */
   recordDelivery(sender: bigint, sequence: number): boolean {
-    const window = this.#windowFor(sender);
+    const window = this.#getOrCreateWindow(sender);
     if (sequence < window.floor || window.delivered.has(sequence)) return false;
     window.delivered.add(sequence);
     if (window.delivered.size > SEQUENCES_MAX) this.#raiseFloor(window);
     return true;
   }
 
-  /** Returns whether this number of the sender was delivered. */
+  /** Returns whether the sender's message with this sequence number was delivered. */
   has(sender: bigint, sequence: number): boolean {
-    const { floor, delivered } = this.#windowFor(sender);
+    const { floor, delivered } = this.#getOrCreateWindow(sender);
     return sequence < floor || delivered.has(sequence);
   }
 
-  #windowFor(sender: bigint): SenderWindow {
-    const existing = this.#senders.get(sender);
-    if (existing !== undefined) {
+  #getOrCreateWindow(sender: bigint): SenderWindow {
+    const existingWindow = this.#senders.get(sender);
+    if (existingWindow !== undefined) {
       if (this.#senders.size > 1) {
         this.#senders.delete(sender); // moves the sender to the end of the map's order
-        this.#senders.set(sender, existing);
+        this.#senders.set(sender, existingWindow);
       }
-      return existing;
+      return existingWindow;
     }
     if (this.#senders.size === SENDERS_MAX) {
-      const [eldest] = this.#senders.keys();
-      this.#senders.delete(eldest!);
+      const [leastRecentSender] = this.#senders.keys();
+      this.#senders.delete(leastRecentSender!);
     }
     const window: SenderWindow = { floor: 0, delivered: new Set() };
     this.#senders.set(sender, window);
     return window;
   }
 
-  /** Forgets the older half at once, so that sorting is rare. */
+  /**
+   * Forgets the older half of a sender's sequence numbers in one go, so that the numbers are rarely sorted.
+   */
   #raiseFloor(window: SenderWindow): void {
     const newerHalf = [...window.delivered].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
     window.floor = newerHalf[0]!;

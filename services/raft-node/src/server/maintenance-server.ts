@@ -13,12 +13,12 @@ import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
 import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 
-/** Requests that may wait for their response at once. Further ones are refused as overloaded. */
+/** The maximum number of maintenance requests in progress. Further requests are refused as overloaded. */
 const REQUESTS_MAX = 256;
 
 /**
- * Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction.
- * Members also exchange the timeline here.
+ * Creates the server for requests that may take long: computing hashes, measuring prefixes, and waiting for a
+ * physical compaction. Members also use this server to exchange their timelines of cluster events.
  */
 export function createMaintenanceServer(
   memberId: MemberId,
@@ -33,8 +33,8 @@ export function createMaintenanceServer(
   const { transport, subjects, applier, view, timeline } = dependencies;
   const options = { subject: subjects.node(memberId, "maintenance"), requestsMax: REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ payload, reply }) => {
-    const query = tryDecode(decodeTimelineRequest, payload);
-    const timelineUpdate = query === undefined ? undefined : timeline?.respond(query);
+    const timelineQuery = tryDecode(decodeTimelineRequest, payload);
+    const timelineUpdate = timelineQuery === undefined ? undefined : timeline?.respond(timelineQuery);
     if (reply === undefined) return;
     if (timelineUpdate !== undefined)
       return void transport.publish(reply, encodeResults([{ ok: true, bytes: utf8(timelineUpdate) }]));

@@ -61,7 +61,7 @@ export interface NodeServerDependencies {
   readonly waits: WaitHistograms;
   readonly machine: () => StatusReports["machine"];
   readonly status: () => NodeStatus;
-  /** Gets each status of the active backup agent. */
+  /** Called with each status report of the active backup agent, as JSON. */
   readonly backupsReported?: ((json: string) => void) | undefined;
   /** Answers a `BackupMemoryQuery` with a `MemberBackupMemory`, both in JSON. */
   readonly backupMemory?: ((query: string) => string) | undefined;
@@ -77,15 +77,15 @@ export interface NodeServerDependencies {
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
   readonly timeline?: { respond(json: string): string } | undefined;
-  /** Returns a part of a large response of this member. */
+  /** Handles a gateway's request for one part of a large response, and passes the part to `send`. */
   readonly responsePart: (request: ResponsePartRequest, send?: (bytes: Uint8Array) => void) => void;
   /** Sends the parts of large responses, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
   /**
-   * Whether a revision jump is pending: the applied state still has the revisions from before a restore. The
-   * member then serves only logins.
+   * Whether the applied state still has the revisions from before a restore, because the restore's revision
+   * jump is not applied yet. Until then the member serves only logins.
    */
   readonly isRevisionJumpPending: () => boolean;
 }
@@ -99,10 +99,10 @@ export interface NodeServerOptions {
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
   /**
-   * Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the
-   * chunk must hold no other data.
+   * An arena that is used only for the data of log entries. An entry in Raft's cache keeps its whole arena
+   * chunk from being garbage collected, so other data must not share the chunk.
    */
-  readonly #entryMemory = new ByteArena();
+  readonly #logEntryArena = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
   readonly #writeFence = new WriteFence();
   readonly #batchLimit = new BatchLimit();
@@ -110,7 +110,7 @@ export class NodeServer {
   /** The reports of fan-outs are stored separately, so that they can't evict those of gateways and agents. */
   readonly #fanoutReports: StatusReportStore;
   readonly #presenceReports: StatusReportStore;
-  /** Reads that were requested since the start. */
+  /** The number of reads that gateways have requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
   #isOpen = false;
@@ -131,25 +131,25 @@ export class NodeServer {
     else this.statusReports.put(report);
   }
 
-  /** Answers only status requests from now on. */
+  /** Subscribes to status requests. Other requests are served only after {@link open}. */
   openStatus(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscriptions.push(
-      transport.subscribe(subjects.node(this.options.memberId, "status"), (message) => this.#status(message)),
+      transport.subscribe(subjects.node(this.options.memberId, "status"), (message) => this.#handleStatusRequest(message)),
     );
   }
 
-  /** Answers all other requests as well. */
+  /** Subscribes to proposals, reads, lease requests and membership changes. */
   open(): void {
     if (this.#isOpen) return;
     this.#isOpen = true;
     const { memberId } = this.options;
     const { transport, subjects } = this.dependencies;
     this.#subscriptions.push(
-      transport.subscribe(subjects.node(memberId, "propose"), (message) => this.#propose(message)),
-      transport.subscribe(subjects.node(memberId, "read"), (message) => this.#read(message)),
-      transport.subscribe(subjects.node(memberId, "lease"), (message) => this.#lease(message)),
-      transport.subscribe(subjects.node(memberId, "membership"), (message) => this.#membership(message)),
+      transport.subscribe(subjects.node(memberId, "propose"), (message) => this.#handleProposal(message)),
+      transport.subscribe(subjects.node(memberId, "read"), (message) => this.#handleRead(message)),
+      transport.subscribe(subjects.node(memberId, "lease"), (message) => this.#handleLeaseRequest(message)),
+      transport.subscribe(subjects.node(memberId, "membership"), (message) => this.#handleMembershipRequest(message)),
     );
   }
 
@@ -159,29 +159,31 @@ export class NodeServer {
     this.#isOpen = false;
   }
 
-  #propose(message: InboundMessage): void {
+  #handleProposal(message: InboundMessage): void {
     const proposal = PROPOSALS.unpack(message);
     const request = proposal ? toProposeRequest(proposal) : tryDecode(decodeProposeRequest, message.payload);
-    let stale: StaleCommands | undefined = undefined;
-    const requester = this.#requester(message, "propose", request?.gateway, () => stale);
-    if (request === undefined) return requester.respond(malformed());
-    // This must be the first check. The sender of a refused request has been told, so a repeated delivery of
-    // it must not be accepted.
+    let staleCommands: StaleCommands | undefined = undefined;
+    const requester = this.#createRequester(message, "propose", request?.gateway, () => staleCommands);
+    if (request === undefined) return requester.respond(encodeMalformedRefusal());
+    // The duplicate check must come first. If the first delivery was refused, the sender already knows that,
+    // so a second delivery must not be accepted.
     if (!this.#deliveries.recordDelivery(request.gateway, request.sequence)) return;
-    // The broker may have delivered this request before the restart, when this member led that term. So its
-    // outcome is unknown.
+    // The broker may have delivered this request before the restart too, when this member led the expected
+    // term. So the request's outcome is unknown.
     if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
-    // A leader raises the version and the revision first. The gateway repeats the batch.
+    // A leader must first raise the cluster version and apply a pending revision jump. The gateway retries
+    // the batch.
     if (isOldVersion(clusterVersion) || this.dependencies.isRevisionJumpPending())
       return this.#refuse(requester, "configuration-pending");
-    // Usually the gateway runs a newer build than some member. That member could not apply the entry.
-    if (!isApplicable(request.batch, clusterVersion)) return requester.respond(malformed());
-    stale = this.#findStaleCommands(request);
-    const { batch, traces } = stale
-      ? withoutCommands(request, stalePositionFilter(request.stamps!, stale))
+    // A batch that the cluster version doesn't support usually comes from a gateway with a newer build than
+    // some member. That member could not apply the entry.
+    if (!isApplicable(request.batch, clusterVersion)) return requester.respond(encodeMalformedRefusal());
+    staleCommands = this.#findStaleCommands(request);
+    const { batch, traces } = staleCommands
+      ? withoutCommands(request, stalePositionFilter(request.stamps!, staleCommands))
       : request;
-    if (stale !== undefined && batch.length === 0) {
+    if (staleCommands !== undefined && batch.length === 0) {
       requester.span?.end("stale");
       return requester.respond(encodeResults([]));
     }
@@ -191,7 +193,7 @@ export class NodeServer {
       data:
         traces !== undefined
           ? withTraces(batch, traces)
-          : retainPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
+          : retainPayload({ payload: batch, isLasting: message.isLasting }, this.#logEntryArena),
       requester: {
         respond: requester.respond,
         span: requester.span,
@@ -202,15 +204,15 @@ export class NodeServer {
   }
 
   #findStaleCommands({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
-    let stale: number[] | undefined;
+    let staleStampIndexes: number[] | undefined;
     stamps?.forEach((stamp, index) => {
       const isInOrder = stamp.after === 0 || this.#deliveries.has(gateway, stamp.after);
-      // The other parts of the message must not enter the log without this one, so the whole message counts
-      // as abandoned.
+      // If a client's message was split and an earlier part is missing, the remaining parts must not enter
+      // the log. So the whole message is treated as abandoned.
       const isAdmitted = this.#writeFence.admits(isInOrder ? stamp : { ...stamp, givenUp: stamp.sequence });
-      if (!isInOrder || !isAdmitted) (stale ??= []).push(index);
+      if (!isInOrder || !isAdmitted) (staleStampIndexes ??= []).push(index);
     });
-    return stale && { generation: this.#writeFence.generation, stamps: stale };
+    return staleStampIndexes && { generation: this.#writeFence.generation, stamps: staleStampIndexes };
   }
 
   #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
@@ -219,10 +221,10 @@ export class NodeServer {
     requester.respond(encodeRefusalResponse(reason, { term, leader }));
   }
 
-  #read(message: InboundMessage): void {
-    const requester = this.#requester(message, "read");
+  #handleRead(message: InboundMessage): void {
+    const requester = this.#createRequester(message, "read");
     const request = tryDecode(decodeReadRequest, message.payload);
-    if (request === undefined) return requester.respond(malformed());
+    if (request === undefined) return requester.respond(encodeMalformedRefusal());
     const { serializable, minRevision = 0, part } = request;
     if (part !== undefined) return this.#servePart(part, message.reply);
     if (this.dependencies.isRevisionJumpPending() && request.reads.some(({ kind }) => kind !== "auth"))
@@ -243,10 +245,10 @@ export class NodeServer {
     else responsePart(part, (bytes) => partsTransport.publish(reply, bytes, { lasting: true }));
   }
 
-  #lease(message: InboundMessage): void {
-    const requester = this.#requester(message, "lease");
+  #handleLeaseRequest(message: InboundMessage): void {
+    const requester = this.#createRequester(message, "lease");
     const request = tryDecode(decodeLeaseRequest, message.payload);
-    if (request === undefined) return requester.respond(malformed());
+    if (request === undefined) return requester.respond(encodeMalformedRefusal());
     if (this.dependencies.isRevisionJumpPending()) return this.#refuse(requester, "configuration-pending");
     const { queries, answerAs } = request;
     if (queries.length === 0) return requester.respond(encodeResults([]));
@@ -257,10 +259,10 @@ export class NodeServer {
     });
   }
 
-  #membership(message: InboundMessage): void {
+  #handleMembershipRequest(message: InboundMessage): void {
     const requester: Requester = { respond: this.#createResponder(message), span: undefined };
     const request = tryDecode(decodeMembershipChangeRequest, message.payload);
-    if (request === undefined) return requester.respond(malformed());
+    if (request === undefined) return requester.respond(encodeMalformedRefusal());
     if (request.operation.kind === "site")
       return void this.dependencies.handleSiteRequest(request.operation).then(requester.respond);
     if (request.operation.kind === "witness")
@@ -269,24 +271,24 @@ export class NodeServer {
     this.dependencies.raft.tell({ kind: "membership", request, requester });
   }
 
-  #status(message: InboundMessage): void {
+  #handleStatusRequest(message: InboundMessage): void {
     const { transport, status, directPeers } = this.dependencies;
     const { payload, reply } = message;
-    const packed = NODE_QUERIES.unpack(message);
+    const packedQuery = NODE_QUERIES.unpack(message);
     const response = this.#respondToQuery(
-      packed ?? tryDecode(decodeNodeQuery, payload) ?? { kind: "status" },
+      packedQuery ?? tryDecode(decodeNodeQuery, payload) ?? { kind: "status" },
     );
     if (reply === undefined) return;
     const nodeStatus = status();
     const statusResponse = { directPeers: directPeers().map(wireId), witness: nodeStatus.witness ?? null };
     const fullStatus: NodeStatus = { statusResponse, ...nodeStatus };
-    if (packed?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(fullStatus));
+    if (packedQuery?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(fullStatus));
     else transport.publish(reply, encodeNodeQueryResponse(fullStatus, response));
   }
 
   #respondToQuery(query: NodeQuery): NodeQueryResult {
     const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
-    const reports = (): StatusReportWithAge[] => [
+    const collectReports = (): StatusReportWithAge[] => [
       ...(guardTelemetry("metrics", () => [this.#machineReport()]) ?? []),
       ...this.statusReports.all(),
       ...this.#fanoutReports.all(),
@@ -295,9 +297,9 @@ export class NodeServer {
       case "status":
         return {};
       case "notes":
-        return { notes: [...reports(), ...this.#presenceReports.all()] };
+        return { notes: [...collectReports(), ...this.#presenceReports.all()] };
       case "metrics":
-        return { metrics: metrics(), notes: reports() };
+        return { metrics: metrics(), notes: collectReports() };
       case "timeline":
         return { timeline: timeline?.respond(query.query) };
       case "backups":
@@ -314,24 +316,24 @@ export class NodeServer {
     return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 
-  #requester(
+  #createRequester(
     message: InboundMessage,
     name: "propose" | "read" | "lease",
     gateway?: bigint,
     staleCommands?: () => StaleCommands | undefined,
   ): Requester {
     const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
-    const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
-    const client = readBacklogClient(message.headers);
-    if (gateway !== undefined && client !== undefined)
-      this.#batchLimit.recordBacklog(gateway, client, this.dependencies.clock.now());
-    const headers = (): Headers | undefined => {
-      if (gateway === undefined) return waits.headers;
-      const batchLimitHeaders = this.#proposalHeaders(gateway, waits);
+    const requestWaitTimes = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
+    const backloggedClient = readBacklogClient(message.headers);
+    if (gateway !== undefined && backloggedClient !== undefined)
+      this.#batchLimit.recordBacklog(gateway, backloggedClient, this.dependencies.clock.now());
+    const createResponseHeaders = (): Headers | undefined => {
+      if (gateway === undefined) return requestWaitTimes.headers;
+      const batchLimitHeaders = this.#proposalHeaders(gateway, requestWaitTimes);
       const stale = staleCommands?.();
       return stale === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(stale) };
     };
-    return { respond: this.#createResponder(message, headers), span: waits };
+    return { respond: this.#createResponder(message, createResponseHeaders), span: requestWaitTimes };
   }
 
   /**
@@ -339,8 +341,8 @@ export class NodeServer {
    */
   #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.recordLatency(appliedAfterMs);
-    const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
-    return cost < BATCH_COST.max ? { ...headers, ...batchCostHeaders(cost) } : headers;
+    const batchCostLimit = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
+    return batchCostLimit < BATCH_COST.max ? { ...headers, ...batchCostHeaders(batchCostLimit) } : headers;
   }
 
   #createResponder({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["respond"] {
@@ -351,6 +353,6 @@ export class NodeServer {
   }
 }
 
-function malformed(): Uint8Array {
+function encodeMalformedRefusal(): Uint8Array {
   return encodeRefusalResponse("malformed", { term: 0 as Term, leader: undefined });
 }

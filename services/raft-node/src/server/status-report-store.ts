@@ -12,11 +12,12 @@ interface StatusReportLimits {
 }
 
 /** The default limits. Senders repeat their reports at least every ten seconds. */
-const LIMITS: StatusReportLimits = { keepMs: 25_000, reportsMax: 64, charactersMax: 256 * 1024 };
-export const FANOUT_LIMITS: StatusReportLimits = { ...LIMITS, charactersMax: 16 * 1024 };
+const DEFAULT_REPORT_LIMITS: StatusReportLimits = { keepMs: 25_000, reportsMax: 64, charactersMax: 256 * 1024 };
+export const FANOUT_LIMITS: StatusReportLimits = { ...DEFAULT_REPORT_LIMITS, charactersMax: 16 * 1024 };
 /**
- * The limits for presence reports. A service that dies at night is still reported in the morning, and one
- * that nobody starts again is forgotten in the end.
+ * The limits for presence reports, which record that a service exists. They are kept for a day, so that a
+ * service that dies at night is still listed in the morning, while a service that is never restarted is
+ * eventually forgotten.
  */
 export const PRESENCE_LIMITS: StatusReportLimits = {
   keepMs: 24 * 3_600_000,
@@ -25,12 +26,13 @@ export const PRESENCE_LIMITS: StatusReportLimits = {
 };
 
 /**
- * Stores the newest status report of each gateway and backup agent, for the gateway that builds an overview.
- * These processes may not send messages to each other, but all of them may ask a member for its status.
+ * Stores the newest status report of each gateway and backup agent, for the gateway that builds the cluster
+ * overview. These services are not permitted to message each other, but each of them may request a member's
+ * status.
  */
 export class StatusReportStore {
   /** The reports by sender, oldest first. */
-  readonly #bySender = new Map<string, { readonly note: StatusReport; readonly at: number }>();
+  readonly #reportsBySender = new Map<string, { readonly note: StatusReport; readonly at: number }>();
   /**
    * Creates the status report of a service in this process. It runs only when somebody asks for the reports.
    */
@@ -39,15 +41,15 @@ export class StatusReportStore {
 
   constructor(
     private readonly clock: Clock,
-    private readonly limits = LIMITS,
+    private readonly limits = DEFAULT_REPORT_LIMITS,
   ) {}
 
   put(report: StatusReport): void {
     if (report.sender.length + report.kind.length + report.json.length > this.limits.charactersMax) return;
-    this.#bySender.delete(report.sender);
-    this.#bySender.set(report.sender, { note: report, at: this.clock.now() });
-    const [oldest] = this.#bySender.keys();
-    if (this.#bySender.size > this.limits.reportsMax) this.#bySender.delete(oldest!);
+    this.#reportsBySender.delete(report.sender);
+    this.#reportsBySender.set(report.sender, { note: report, at: this.clock.now() });
+    const [oldestSender] = this.#reportsBySender.keys();
+    if (this.#reportsBySender.size > this.limits.reportsMax) this.#reportsBySender.delete(oldestSender!);
   }
 
   all(): StatusReportWithAge[] {
@@ -57,8 +59,8 @@ export class StatusReportStore {
       if (report !== undefined) this.put(report);
     }
     const now = this.clock.now();
-    return [...this.#bySender.values()]
-      .map(({ note, at }) => ({ ...note, ageMs: Math.round(now - at) }))
+    return [...this.#reportsBySender.values()]
+      .map(({ note: report, at: receivedAt }) => ({ ...report, ageMs: Math.round(now - receivedAt) }))
       .filter(({ ageMs }) => ageMs < this.limits.keepMs);
   }
 }

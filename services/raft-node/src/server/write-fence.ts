@@ -1,6 +1,6 @@
 import type { StampedCommands } from "@quorate/wire";
 
-/** The most clients with an abandoned write that are remembered. They take about 3 MiB. */
+/** The maximum number of clients whose abandoned writes are remembered. That many take about 3 MiB. */
 export const CLIENTS_MAX = 65_536;
 
 /** Keeps writes that their clients have abandoned out of the log. `WriteSequence` explains the protocol. */
@@ -9,13 +9,17 @@ export class WriteFence {
   readonly #abandonedUpTo = new Map<number, number>();
   #generation = 0;
 
-  /** Rises whenever all clients are forgotten. Their earlier messages are refused from then on. */
+  /**
+   * A counter that is incremented whenever the table of clients overflows and is cleared. Messages with an
+   * older generation are refused.
+   */
   get generation(): number {
     return this.#generation;
   }
 
   /**
-   * Returns whether these writes may enter the log. If so, those that their client has abandoned never do.
+   * Returns whether these writes may enter the log. If so, also records which earlier writes the client has
+   * abandoned (`givenUp`), so that those are refused from now on.
    */
   admits({ client, sequence, givenUp, generation }: StampedCommands): boolean {
     const abandonedUpTo = this.#abandonedUpTo.get(client) ?? 0;

@@ -1,10 +1,10 @@
 /**
- * Plans `quorate site failover`: a recovery in place (`recovery/in-place.ts` in libs/lifecycle) that also
- * chooses the sites that vote.
+ * The plan for `quorate site failover`. A failover is an in-place recovery (`recovery/in-place.ts` in
+ * libs/lifecycle) that also chooses which sites vote.
  *
- * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a
- * broken link, so that judgement is the operator's. The rules refuse only if the members that answer show
- * that the cluster lives.
+ * A failover bypasses Raft, because no majority agrees to it. No member can distinguish a lost site from a
+ * broken link, so the operator must make that judgement. A failover is refused only if the responding members
+ * show that the cluster is still alive.
  */
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
@@ -27,6 +27,7 @@ import {
 } from "./site-rules";
 
 export interface FailoverPlan extends SitePlan {
+  /** The member whose data the cluster continues with. */
   readonly sourceId: MemberId;
   readonly sites: readonly string[];
 }
@@ -46,9 +47,9 @@ export function planFailover(
   if (!hasStandbys(membership)) return NO_STANDBY;
   const sites = request.site === "" ? inferSite(survey) : parseSites(request.site);
   if ("refusal" in sites) return sites;
-  const unknownName =
+  const unknownSiteName =
     sites.length === 0 ? request.site : sites.find((name) => votersAt(membership, name).length === 0);
-  if (unknownName !== undefined) return unknownSiteRefusal(unknownName, membership);
+  if (unknownSiteName !== undefined) return unknownSiteRefusal(unknownSiteName, membership);
   const site = sites.join();
   const aliveReason = describeLiveness(survey);
   if (aliveReason !== undefined && !request.dryRun)
@@ -56,20 +57,21 @@ export function planFailover(
       refusal: `the cluster lives (${aliveReason}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
-  const running = siteMembers.filter(({ id }) =>
+  const runningSiteMembers = siteMembers.filter(({ id }) =>
     reports.some((report) => report.id === id && report.isSound),
   );
-  if (running.length === 0)
+  if (runningSiteMembers.length === 0)
     return {
       refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
     };
-  // A rehearsal shows what the loss of the other sites would mean.
+  // While the cluster is alive, this is a dry run, which shows what the loss of the other sites would mean.
+  // So members of other sites are not considered as the source.
   const mayUseOtherSites = aliveReason === undefined;
   const otherCandidates = membership.members.filter(
     (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
   );
   const source = findMostUpToDate(
-    [...running.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates],
+    [...runningSiteMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates],
     survey,
   );
   const sourceName = memberNameById(membership, source.id);
@@ -77,15 +79,15 @@ export function planFailover(
     return {
       refusal: `the most up-to-date member that answers is ${sourceName} now, and not ${request.source}. Nothing was changed`,
     };
-  const missing = siteMembers.filter((member) => !running.includes(member));
-  const notes = [
+  const unavailableSiteMembers = siteMembers.filter((member) => !runningSiteMembers.includes(member));
+  const operatorMessages = [
     aliveReason !== undefined && `The cluster lives (${aliveReason}), so a failover would be refused now.`,
-    `Site ${site} becomes the cluster: ${formatMemberNames(running)}. It goes on with the data of ${sourceName}.`,
+    `Site ${site} becomes the cluster: ${formatMemberNames(runningSiteMembers)}. It goes on with the data of ${sourceName}.`,
     otherCandidates.some(({ id }) => id === source.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
-      : running.length > 1 && "Until the others have followed that member, new writes are on one disk.",
-    missing.length > 0 &&
-      `Warning: these members of the site don't answer, and may have newer writes: ${formatMemberNames(missing)}. Start them first if you can.`,
+      : runningSiteMembers.length > 1 && "Until the others have followed that member, new writes are on one disk.",
+    unavailableSiteMembers.length > 0 &&
+      `Warning: these members of the site don't answer, and may have newer writes: ${formatMemberNames(unavailableSiteMembers)}. Start them first if you can.`,
     reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes until now are lost.",
     membership.configuration.incomingObject !== undefined &&
@@ -94,12 +96,12 @@ export function planFailover(
     ...describeDataLoss(source, survey, now),
     `The revision jumps. ${RECOVERY_EFFECTS_TEXT}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
-    faultToleranceWarning(running.length),
+    faultToleranceWarning(runningSiteMembers.length),
   ].filter((note) => note !== false);
   return {
     site,
-    voters: running.map(memberDisplayName).sort(),
-    notes,
+    voters: runningSiteMembers.map(memberDisplayName).sort(),
+    notes: operatorMessages,
     clusterId: membership.clusterId,
     sourceId: source.id,
     sites,
@@ -108,8 +110,8 @@ export function planFailover(
 }
 
 /**
- * Returns the report of the most up-to-date candidate. Among equal copies it is the first candidate, so every
- * member chooses the same source.
+ * Returns the report of the most up-to-date candidate. A tie goes to the first candidate, so that every
+ * member chooses the same source for the failover.
  */
 function findMostUpToDate(
   candidates: readonly ClusterMember[],
@@ -133,15 +135,15 @@ function findMostUpToDate(
 }
 
 /**
- * Infers the site of a failover that names none, from the members that answer. They need not be standbys: a
- * site that was lost in the middle of a switch leaves other members, and so does a failover that has lost its
- * source.
+ * Infers the target site from the responding members, if the failover request names no site. These members
+ * need not be standbys: members with other roles may remain if a site was lost during a site switch, or if a
+ * failover has lost its source member.
  */
 function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
-  const responsive = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
-  const joining = responsive.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
-  const standbys = standbysOf(membership).filter((member) => responsive.includes(member));
-  const sites = listSites([joining, standbys, responsive].find((group) => group.length > 0) ?? []);
+  const responsiveMembers = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
+  const joiningMembers = responsiveMembers.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
+  const standbys = standbysOf(membership).filter((member) => responsiveMembers.includes(member));
+  const sites = listSites([joiningMembers, standbys, responsiveMembers].find((group) => group.length > 0) ?? []);
   if (sites.length === 0) return unknownSiteRefusal("", membership);
   return sites.length === 1
     ? sites

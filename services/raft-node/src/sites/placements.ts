@@ -11,7 +11,10 @@ export interface Placement extends StandbyFlag {
   readonly leaderPriority: number;
 }
 
-/** The member that `move-leader` has named, and the term in which it leads for that reason. */
+/**
+ * The member that an operator has made leader with `move-leader`, and the term in which that member leads as
+ * a result.
+ */
 export interface ChosenLeader {
   readonly id: MemberId;
   readonly term: number;
@@ -22,8 +25,8 @@ export interface PlacementAnnouncement extends Placement {
   readonly kind: "introduction";
   readonly id: MemberId;
   /**
-   * The sites that the sender knows, by the members' ids in hexadecimal. A member that is down can't tell its
-   * own.
+   * The site of each member that the sender knows, by member id in hexadecimal. Members pass these on,
+   * because a member that is down can't announce its own site.
    */
   readonly sites: Readonly<Record<string, string>>;
   readonly chosen?: ChosenLeader | undefined;
@@ -37,23 +40,23 @@ const ANNOUNCE_EVERY_MS = 2000;
 const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 
 /**
- * Knows the sites and priorities of the members. No vote and no commit depends on them, so they need not be
- * in the log, and a flag can change them at any start. Members only tell each other. A member with neither a
- * site nor a priority sends nothing.
+ * Tracks the sites and leader priorities of the members. No vote and no commit depends on these values, so
+ * they need not be in the log, and a flag can change them at any start. Members announce the values directly
+ * to each other. A member with neither a site nor a priority announces nothing.
  */
 export class Placements {
   /** The site of each member, by its id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly receivedAt: Instant }>();
-  /** The last `move-leader` that this member has got as the leader. */
-  #chosen: ChosenLeader | undefined;
+  /** The target of the last `move-leader` request that this member received as the leader. */
+  #chosenLeader: ChosenLeader | undefined;
   /**
-   * The last term for which this member was chosen. A refused `move-leader` may have named another member for
-   * the same term.
+   * The last term for which `move-leader` named this member. It is stored apart from `#chosenLeader`, because
+   * a refused `move-leader` may have named another member for the same term.
    */
-  #chosenTerm = 0;
+  #lastTermAsChosenLeader = 0;
   #announcedAt = -Infinity;
-  /** True if another member still knows the site of an earlier start of this one. */
+  /** True if a peer still lists this member under the site that it had before a restart. */
   #hasPeerWithStaleSite = false;
 
   constructor(
@@ -75,15 +78,15 @@ export class Placements {
   }
 
   priorityOf(member: MemberId, now: Instant): number {
-    const entry = this.#priorities.get(member);
-    return entry !== undefined && now - entry.receivedAt < PRIORITY_TTL_MS
-      ? entry.priority
+    const announcedPriority = this.#priorities.get(member);
+    return announcedPriority !== undefined && now - announcedPriority.receivedAt < PRIORITY_TTL_MS
+      ? announcedPriority.priority
       : DEFAULT_LEADER_PRIORITY;
   }
 
-  /** Whether this member leads this term because an operator has said so. */
+  /** Whether an operator's `move-leader` named this member as the leader of the given term. */
   isChosenIn(term: number): boolean {
-    return this.#chosenTerm === term;
+    return this.#lastTermAsChosenLeader === term;
   }
 
   receiveAnnouncement(
@@ -95,16 +98,16 @@ export class Placements {
     this.#sites.set(hexId(id), site);
     this.#priorities.set(id, { priority: leaderPriority, receivedAt: now });
     this.#hasPeerWithStaleSite ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
-    if (chosen?.id === this.memberId) this.#chosenTerm = Math.max(this.#chosenTerm, chosen.term);
+    if (chosen?.id === this.memberId) this.#lastTermAsChosenLeader = Math.max(this.#lastTermAsChosenLeader, chosen.term);
   }
 
   /**
-   * Records an operator's `move-leader`. The others learn of it with the next announcement, which is due at
-   * once.
+   * Records an operator's `move-leader`, and makes the next announcement due at once, so that the other
+   * members learn of it.
    */
   choose(chosen: ChosenLeader): void {
-    this.#chosen = chosen;
-    if (chosen.id === this.memberId) this.#chosenTerm = chosen.term;
+    this.#chosenLeader = chosen;
+    if (chosen.id === this.memberId) this.#lastTermAsChosenLeader = chosen.term;
     this.#announcedAt = -Infinity;
   }
 
@@ -124,12 +127,12 @@ export class Placements {
   /** Returns the announcement that this member must send now, if any. */
   takeAnnouncement(term: number, now: Instant): PlacementAnnouncement | undefined {
     if (now - this.#announcedAt < ANNOUNCE_EVERY_MS) return undefined;
-    const chosen = this.#chosen !== undefined && this.#chosen.term >= term ? this.#chosen : undefined;
+    const chosenLeader = this.#chosenLeader !== undefined && this.#chosenLeader.term >= term ? this.#chosenLeader : undefined;
     const hasPlacement = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
-    if (!hasPlacement && !this.#hasPeerWithStaleSite && (chosen === undefined || this.#priorities.size === 0))
+    if (!hasPlacement && !this.#hasPeerWithStaleSite && (chosenLeader === undefined || this.#priorities.size === 0))
       return undefined;
     this.#announcedAt = now;
     this.#hasPeerWithStaleSite = false;
-    return { kind: "introduction", id: this.memberId, ...this.own, sites: this.sites, chosen };
+    return { kind: "introduction", id: this.memberId, ...this.own, sites: this.sites, chosen: chosenLeader };
   }
 }

@@ -1,11 +1,11 @@
 /**
  * Decides when a leader transfers its leadership to a member with a higher priority.
  *
- * Priorities could change the election itself, as longer timeouts or refused votes. Then a cluster would wait
- * for a preferred member that is down or behind. So any voter can win an election, and the winner transfers
- * the leadership afterwards, to a member that has kept up for a while. Each attempt blocks writes for a
- * moment, and may be in vain: the transfer may fail, or the new leader may lose its majority again. So each
- * further attempt waits twice as long.
+ * Priorities don't affect elections. If they did, through longer timeouts or refused votes, a cluster would
+ * wait for a preferred member that is down or behind. Instead any voter can win an election, and the winner
+ * later transfers the leadership to a preferred member that has kept up for a while. Each attempt blocks
+ * writes briefly and may be in vain: the transfer may fail, or the new leader may lose its majority again. So
+ * the attempts back off exponentially.
  */
 import type { Instant } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
@@ -14,7 +14,7 @@ import type { MemberId } from "@quorate/raft";
 export interface TransferCandidate {
   readonly id: MemberId;
   readonly priority: number;
-  /** How long it has been healthy and kept up, without a restart. */
+  /** How long the voter has been healthy and caught up with the log, without a restart. */
   readonly stableMs: number;
 }
 
@@ -23,37 +23,39 @@ const BACKOFF_MS_MAX = 5 * 60_000;
 const BACKOFF_RESET_MS = 2 * BACKOFF_MS_MAX;
 
 /**
- * Tracks one member's attempts to transfer the leadership, and their backoff. The attempts count across its
- * terms.
+ * Tracks this member's attempts to transfer the leadership, and the backoff between them. The count of
+ * attempts is not reset when the term changes.
  */
 export class PreferredLeader {
   #attempts = 0;
   #attemptedAt = -Infinity;
 
-  /** @param stableAfterMs How long a successor must have kept up before the first attempt. */
+  /**
+   * @param stableAfterMs How long the target voter must have kept up with the log before the first attempt.
+   */
   constructor(
     private readonly ownPriority: number,
     private readonly stableAfterMs: number,
   ) {}
 
   /**
-   * Returns the voter to which this member must transfer the leadership now, if there is one. That counts as
-   * an attempt.
+   * Returns the voter to which this member must transfer the leadership now, if any. Returning a voter counts
+   * as an attempt for the backoff.
    */
   takeTransferTarget(voters: readonly TransferCandidate[], now: Instant): TransferCandidate | undefined {
-    const sinceMs = now - this.#attemptedAt;
-    if (sinceMs >= BACKOFF_RESET_MS) this.#attempts = 0;
-    const waitMs = this.#waitMs();
-    const [successor] = voters
-      .filter(({ priority, stableMs }) => priority > this.ownPriority && Math.min(stableMs, sinceMs) > waitMs)
+    const msSinceLastAttempt = now - this.#attemptedAt;
+    if (msSinceLastAttempt >= BACKOFF_RESET_MS) this.#attempts = 0;
+    const backoffMs = this.#computeBackoffMs();
+    const [transferTarget] = voters
+      .filter(({ priority, stableMs }) => priority > this.ownPriority && Math.min(stableMs, msSinceLastAttempt) > backoffMs)
       .sort((a, b) => b.priority - a.priority);
-    if (successor === undefined) return undefined;
+    if (transferTarget === undefined) return undefined;
     this.#attempts += 1;
     this.#attemptedAt = now;
-    return successor;
+    return transferTarget;
   }
 
-  #waitMs(): number {
+  #computeBackoffMs(): number {
     if (this.#attempts === 0 && this.ownPriority === 0) return 0;
     return Math.min(this.stableAfterMs * 2 ** this.#attempts, BACKOFF_MS_MAX);
   }

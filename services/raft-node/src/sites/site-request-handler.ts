@@ -40,13 +40,19 @@ export interface SiteRequestHandlerDependencies {
   readonly wallClock: () => number;
   /** Returns when the leader wrote this member's newest revision. See `SiteReport`. */
   readonly writtenAt: () => number | undefined;
-  /** What this member needs to take part in a failover. Default: it can't be the source of one. */
+  /**
+   * The hooks that this member needs to take part in a site failover. Without them, the cluster can't
+   * continue from this member's data.
+   */
   readonly failover?: {
     randomClusterId(): bigint;
     record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
     /** Stores the cluster ids of the proposed failovers in the member's record. */
     storeProposals(proposals: readonly bigint[]): Promise<void>;
-    /** Stores the recovery intent, and lets this member restart soon. */
+    /**
+     * Stores the recovery intent (the decision to continue as a new cluster) on disk, and schedules this
+     * member's restart.
+     */
     begin(intent: RecoveryIntent): Promise<void>;
   };
 }
@@ -54,21 +60,24 @@ export interface SiteRequestHandlerDependencies {
 const MEMBER_ID = ID.transform((id) => id as MemberId);
 
 /**
- * The schema of a site request between members. It is JSON on the bootstrap subject, where only members may
- * publish.
+ * The schema of the queries that members exchange for a site switch or failover. They are sent as JSON on the
+ * NATS bootstrap subject, where only members may publish.
  */
 const SITE_QUERY = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
   /**
-   * Asks the receiver to record a failover before it begins. Its source is unreachable while it restarts, and
-   * may die there. Nobody else then knows whether the new cluster exists, so the next failover must replace
-   * that one too. `seen` has the proposals that the sender knows of. The receiver refuses if it has recorded
-   * another one since, so two operators at once don't make two clusters.
+   * Asks the receiver to record a proposed failover before the failover begins. The source member, whose data
+   * the cluster continues with, is unreachable while it restarts, and may die then. No other member would
+   * know whether the new cluster exists, so the next failover must replace that cluster too.
+   *
+   * `seen` lists the proposals that the sender knows of. The receiver refuses if it has recorded another
+   * proposal since, so that two concurrent operators don't create two clusters.
    */
   proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
   /**
-   * Tells the source to begin, once all members have recorded the proposal. See `FailoverPlan` for `sites`.
+   * Tells the source member to begin the failover, once all members have recorded the proposal. `sites` lists
+   * the sites that will vote.
    */
   begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
@@ -82,12 +91,15 @@ const SITE_RESPONSE = z.object({
   hasLeader: z.boolean(),
   isAwaiting: z.boolean().optional(),
   writtenAt: z.number().optional(),
-  /** The source of the proposed failover, once this member has recorded the proposal. */
+  /**
+   * The member whose data the proposed failover continues with. Set once the responder has recorded the
+   * proposal.
+   */
   source: MEMBER_ID.optional(),
-  /** An id for the cluster that this member would begin. */
+  /** The id that the new cluster would get if the responder became the source of the failover. */
   offer: ID.optional(),
   abandoned: z.array(ID).readonly().optional(),
-  /** The new cluster id, from a source that has begun. */
+  /** The id of the new cluster. Set by the source member once it has begun the failover. */
   begun: ID.optional(),
   failure: z.string().optional(),
 });
@@ -96,30 +108,34 @@ type SiteQuery = z.infer<typeof SITE_QUERY>;
 type SiteResponse = z.infer<typeof SITE_RESPONSE>;
 
 /**
- * How long to wait for a member's response. The members of a lost site take all of it, until the brokers have
- * noticed the loss.
+ * How long to wait for a member's response. A request to a member of a lost site runs into this timeout,
+ * until the brokers have noticed the loss.
  */
 const RESPONSE_TIMEOUT_MS = 1000;
-/** How long to wait for the source to begin the failover. It syncs its recovery intent first. */
+/**
+ * How long to wait for the source member to begin the failover. This timeout is longer, because that member
+ * first syncs its recovery intent to disk.
+ */
 const BEGIN_TIMEOUT_MS = 3000;
 /**
- * The most proposed failovers that a member records, because a lineage can't name more. A cluster that is not
- * named keeps its writes until an operator decides.
+ * The maximum number of proposed failovers that a member records. A new cluster's lineage (the list of
+ * clusters that it replaces) can't name more. A cluster that is missing from that list keeps its writes until
+ * an operator decides.
  */
-const PROPOSALS_MAX = 2;
-/** The most that a standby may lag for a switch to go ahead. */
-const LAG_MS_MAX = 1000;
+const PROPOSED_FAILOVERS_MAX = 2;
+/** The maximum replication lag of a standby at which a site switch is still allowed. */
+const STANDBY_LAG_MS_MAX = 1000;
 
 /**
- * Carries out an operator's switch or failover by their rules, answers the other members about them, and
- * knows the lag of the standbys.
+ * Carries out an operator's site switch or failover, answers the other members' queries for these operations,
+ * and tracks the replication lag of the standbys.
  */
 export class SiteRequestHandler {
-  #lag = new StandbyLag();
+  #standbyLag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
   #offeredClusterId: bigint | undefined;
-  #failoverStart: Promise<bigint> | undefined;
+  #begunFailoverClusterId: Promise<bigint> | undefined;
 
   constructor(
     private readonly lineage: Lineage,
@@ -129,8 +145,8 @@ export class SiteRequestHandler {
   }
 
   /**
-   * The name and lag of each standby, by its id in hexadecimal. Only a leader knows them. The lag is unknown
-   * until a standby has acknowledged an entry to it.
+   * The name and replication lag of each standby, by member id in hexadecimal. Only the leader has this
+   * information. A standby's lag is unknown until the standby has acknowledged an entry to this leader.
    */
   get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
     const { view, clock } = this.dependencies;
@@ -140,7 +156,7 @@ export class SiteRequestHandler {
         const peer = peers.find(({ member }) => member === id);
         if (peer === undefined) return [];
         return [
-          [hexId(id), { name, lag: peer.match > 0 ? this.#lag.measure(peer.match, clock.now()) : undefined }],
+          [hexId(id), { name, lag: peer.match > 0 ? this.#standbyLag.measure(peer.match, clock.now()) : undefined }],
         ];
       }),
     );
@@ -148,10 +164,10 @@ export class SiteRequestHandler {
 
   open(): void {
     const { view } = this.dependencies;
-    const self = view().raft.memberId;
+    const ownMemberId = view().raft.memberId;
     this.#subscription = serveBootstrapSubject(
       this.dependencies,
-      self,
+      ownMemberId,
       ["sites", SITE_QUERY],
       (query, respond) => {
         if (isSameCluster(query.cluster, this.lineage)) void this.#respondToQuery(query).then(respond);
@@ -166,12 +182,12 @@ export class SiteRequestHandler {
 
   membershipApplied(membership: Membership): void {
     // The revision jump of a failover must not count as lag.
-    if (membership.clusterId !== this.#membership.clusterId) this.#lag = new StandbyLag();
+    if (membership.clusterId !== this.#membership.clusterId) this.#standbyLag = new StandbyLag();
     this.#membership = membership;
   }
 
   applied({ index, revision }: AppliedPosition): void {
-    if (this.hasStandbys) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
+    if (this.hasStandbys) this.#standbyLag.applied({ index, revision, at: this.dependencies.clock.now() });
   }
 
   /**
@@ -180,18 +196,18 @@ export class SiteRequestHandler {
    * @returns The response for the gateway.
    */
   async handle(request: SiteChangeRequest): Promise<Uint8Array> {
-    return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switch(request);
+    return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switchSite(request);
   }
 
   get hasStandbys(): boolean {
     return hasStandbys(this.#membership);
   }
 
-  async #switch({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
+  async #switchSite({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
     const { view, clock, raft } = this.dependencies;
     if (view().raft.role !== "leader") return encodeRefusalResponse("not-leader", view().raft);
-    const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
-    const plan = planSwitch(site, await this.#survey(), recentIndex);
+    const recentIndex = this.#standbyLag.indexAt(clock.now() - STANDBY_LAG_MS_MAX);
+    const plan = planSwitch(site, await this.#surveyMembers(), recentIndex);
     if ("refusal" in plan || plan.change === undefined || dryRun) return encodeResponse(plan);
     const { change } = plan;
     return await new Promise((resolve) =>
@@ -210,14 +226,14 @@ export class SiteRequestHandler {
         refusal:
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
-    const survey = await this.#survey();
+    const survey = await this.#surveyMembers();
     const plan = planFailover(request, survey, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
     const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
-    const abandoned = [...knownProposals].filter((id) => id !== clusterId);
-    const proposed = { source, clusterId, seen: abandoned };
-    const responses = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed })));
+    const abandonedClusterIds = [...knownProposals].filter((id) => id !== clusterId);
+    const proposal = { source, clusterId, seen: abandonedClusterIds };
+    const responses = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed: proposal })));
     if (responses.some((response) => response?.source !== source))
       return {
         refusal:
@@ -225,7 +241,7 @@ export class SiteRequestHandler {
       };
     const response = await this.#queryMember(
       source,
-      { proposed, begin: { abandoned, sites: plan.sites } },
+      { proposed: proposal, begin: { abandoned: abandonedClusterIds, sites: plan.sites } },
       BEGIN_TIMEOUT_MS,
     );
     if (response?.begun !== undefined) return { ...plan, clusterId: response.begun };
@@ -237,7 +253,7 @@ export class SiteRequestHandler {
     };
   }
 
-  async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
+  async #surveyMembers(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
     const responses = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
     return { membership: this.#membership, reports: responses.filter((response) => response !== undefined) };
   }
@@ -258,19 +274,19 @@ export class SiteRequestHandler {
     const report = this.#buildReport();
     if (proposed === undefined)
       return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
-    const { source, clusterId, seen } = proposed;
-    const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
-    if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
+    const { source, clusterId, seen: proposalsKnownToSender } = proposed;
+    const otherProposalIds = (report.abandoned ?? []).filter((id) => id !== clusterId);
+    if (report.hasLeader || otherProposalIds.some((id) => proposalsKnownToSender?.includes(id) === false)) return report;
     try {
-      if (begin === undefined) await failover?.storeProposals([clusterId, ...others].slice(0, PROPOSALS_MAX));
+      if (begin === undefined) await failover?.storeProposals([clusterId, ...otherProposalIds].slice(0, PROPOSED_FAILOVERS_MAX));
       else
-        this.#failoverStart ??= failover
+        this.#begunFailoverClusterId ??= failover
           ?.begin(this.#createRecoveryIntent(clusterId, begin, report))
           .then(() => clusterId);
-      return { ...report, source, begun: await this.#failoverStart };
+      return { ...report, source, begun: await this.#begunFailoverClusterId };
     } catch (error) {
       // A member that can't store the proposal must not keep the others from failing over.
-      this.#failoverStart = undefined;
+      this.#begunFailoverClusterId = undefined;
       return { ...report, source, failure: messageOf(error) };
     }
   }
@@ -280,18 +296,19 @@ export class SiteRequestHandler {
     { abandoned, sites }: NonNullable<SiteQuery["begin"]>,
     { last, revision }: SiteReport,
   ): RecoveryIntent {
-    const at = this.dependencies.wallClock();
-    // This member may lack the entry of the last recovery, whose revisions clients have seen.
-    const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
+    const confirmedAt = this.dependencies.wallClock();
+    // This member may lack the log entry of the last recovery, but clients may have seen the revisions after
+    // that entry.
+    const highestUsedRevision = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
     return createSourceIntent({
       clusterId,
-      confirmedAt: at,
+      confirmedAt,
       sites,
       isFailover: true,
       source: this.lineage,
       fork: { term: last.term, index: last.index, revision },
       others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
-      revision: revisionAfterFailover(newest, at),
+      revision: revisionAfterFailover(highestUsedRevision, confirmedAt),
     });
   }
 
@@ -299,13 +316,13 @@ export class SiteRequestHandler {
     const { view, isWorking, writtenAt, failover } = this.dependencies;
     const { raft, position, condition } = view();
     const { memberId: id, last, leader } = raft;
-    const isAlarmed = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
+    const hasCorruptionAlarm = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
     return {
       id,
       last,
       applied: position.index,
       revision: position.revision,
-      isSound: isWorking() && !isAlarmed,
+      isSound: isWorking() && !hasCorruptionAlarm,
       hasLeader: leader !== undefined,
       isAwaiting: raft.repairUntil !== undefined,
       writtenAt: writtenAt(),

@@ -1,7 +1,8 @@
 /**
- * Decides whether the votes may move to a site, and says what that means for the operator. The rules are
- * pure: a member asks all members how they are, and carries out the plan that it gets here. A switch is one
- * joint change, so Raft keeps it safe, and the rules only keep its pause short.
+ * Decides whether the votes may move to a site, and describes the consequences for the operator. These rules
+ * are pure functions: a member collects the reports of all members, and carries out the resulting plan. A
+ * site switch is one joint-consensus change, so Raft keeps it safe. The rules only keep the pause in writes
+ * short.
  */
 import { hexId } from "@quorate/base";
 import type { LogEnd } from "@quorate/lineage";
@@ -22,18 +23,19 @@ export interface SiteReport {
   readonly last: LogEnd;
   readonly applied: number;
   readonly revision: number;
-  /** True if the member serves, can apply entries, and no alarm names it. */
+  /** True if the member serves, can apply entries, and has no corruption alarm. */
   readonly isSound: boolean;
   readonly hasLeader: boolean;
   /**
-   * True if the member has followed a recovery and lacks its entry, so that it can't help to elect a leader.
+   * True if the member still waits for missing log entries, such as the entry that begins a recovery. Until
+   * then it can't help to elect a leader.
    */
   readonly isAwaiting?: boolean | undefined;
-  /** When the leader wrote its newest revision, in milliseconds since 1970. */
+  /** When the leader wrote the newest revision that this member has, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
   /**
-   * The ids of the clusters of earlier failovers that were proposed to the member, and whose outcome it
-   * doesn't know.
+   * The cluster ids of earlier failovers that were proposed to this member. The member doesn't know whether
+   * those failovers took place.
    */
   readonly abandoned?: readonly bigint[] | undefined;
 }
@@ -44,27 +46,27 @@ export interface SiteSurvey {
   readonly reports: readonly SiteReport[];
 }
 
-/** Splits the `site` of a request, such as "a,b,c". The name of a site has no comma. */
-export function parseSites(list: string): string[] {
-  return [...new Set(list.split(",").flatMap((name) => name.trim() || []))];
+/** Splits a comma-separated list of site names, such as "a,b,c", and removes duplicates. */
+export function parseSites(siteList: string): string[] {
+  return [...new Set(siteList.split(",").flatMap((name) => name.trim() || []))];
 }
 
 /**
- * Returns the plan for moving the votes to the sites in `list`, or why that is refused.
+ * Returns the plan for moving the votes to the sites in `siteList`, or the reason for a refusal.
  *
- * @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags
- *   more.
+ * @param recentIndex The leader's applied index a moment ago. Each new voter must have reached it, or writes
+ *   would have to wait for that voter.
  */
 export function planSwitch(
-  list: string,
+  siteList: string,
   { membership, reports }: SiteSurvey,
   recentIndex: number,
 ): (SitePlan & { readonly change?: MembershipChange }) | SiteRefusal {
   const { members, configuration, clusterId } = membership;
-  const sites = parseSites(list);
-  const unknownName =
-    sites.length === 0 ? list : sites.find((name) => votersAt(membership, name).length === 0);
-  if (unknownName !== undefined) return unknownSiteRefusal(unknownName, membership);
+  const sites = parseSites(siteList);
+  const unknownSiteName =
+    sites.length === 0 ? siteList : sites.find((name) => votersAt(membership, name).length === 0);
+  if (unknownSiteName !== undefined) return unknownSiteRefusal(unknownSiteName, membership);
   const site = sites.join();
   const voters = sites.flatMap((name) => votersAt(membership, name));
   const plan = { site, voters: voters.map(memberDisplayName).sort(), clusterId };
@@ -79,46 +81,47 @@ export function planSwitch(
     return {
       refusal: "another change of the members is not finished. `quorate doctor` says what it waits for",
     };
-  const notReady = voters.filter(
+  const unreadyVoters = voters.filter(
     ({ id }) =>
       !reports.some((report) => report.id === id && report.isSound && report.applied >= recentIndex),
   );
-  if (notReady.length > 0)
+  if (unreadyVoters.length > 0)
     return {
-      refusal: `every member of site ${site} must run and keep up, and these don't: ${formatMemberNames(notReady)}. Wait for them, or remove them`,
+      refusal: `every member of site ${site} must run and keep up, and these don't: ${formatMemberNames(unreadyVoters)}. Wait for them, or remove them`,
     };
-  const withoutSite = demoted.filter((member) => member.site === undefined);
-  const notes = [
+  const demotedWithoutSite = demoted.filter((member) => member.site === undefined);
+  const operatorMessages = [
     `The votes move to site ${site}: ${formatMemberNames(voters)}. Nothing is lost.`,
     demoted.length > 0 && `These voters become standbys: ${formatMemberNames(demoted)}.`,
-    withoutSite.length > 0 && `Warning: the way back needs --site at ${formatMemberNames(withoutSite)}.`,
+    demotedWithoutSite.length > 0 && `Warning: the way back needs --site at ${formatMemberNames(demotedWithoutSite)}.`,
     sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
     faultToleranceWarning(voters.length),
   ].filter((note) => note !== false);
-  return { ...plan, notes, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
+  return { ...plan, notes: operatorMessages, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
 }
 
 /**
- * Returns a warning if the switch reduces the number of voters. An operator who returns to three zones may
- * name only one of them, and would get a single voter.
+ * Returns a warning if the switch reduces the number of voters. For example, an operator who switches back to
+ * three zones may name only one zone by mistake, and would end up with a single voter.
  */
 function fewerVotersWarning(
   site: string,
-  voters: number,
+  newVoterCount: number,
   { members, configuration }: Membership,
 ): string | false {
   const { incoming } = configuration;
   const sites = new Set([site, ...standbySitesOf(members, ({ id }) => incoming.includes(id))]);
   return (
-    voters < incoming.length &&
+    newVoterCount < incoming.length &&
     sites.size > 1 &&
-    `Warning: the number of voters falls from ${incoming.length} to ${voters}. Several sites can share the votes: \`quorate site switch ${[...sites].sort().join(" ")}\`.`
+    `Warning: the number of voters falls from ${incoming.length} to ${newVoterCount}. Several sites can share the votes: \`quorate site switch ${[...sites].sort().join(" ")}\`.`
   );
 }
 
 /**
- * Whether the cluster can fail over. That is also true until a failover has taken a write: it may have given
- * the votes to all sites, and must be repeated if its source is lost.
+ * Whether the cluster can fail over, which normally requires a standby. A cluster that has taken no write
+ * since a failover qualifies too: that failover may have made all members voters, and must be repeatable if
+ * its source member is lost.
  */
 export function hasStandbys(membership: Membership): boolean {
   return membership.isUnused === true || standbysOf(membership).length > 0;
@@ -136,8 +139,8 @@ export function unknownSiteRefusal(site: string, membership: Membership): SiteRe
   };
 }
 
-export function faultToleranceWarning(voters: number): string | false {
-  return voters < 3 && "Warning: with fewer than three voters, the loss of one stops the cluster.";
+export function faultToleranceWarning(voterCount: number): string | false {
+  return voterCount < 3 && "Warning: with fewer than three voters, the loss of one stops the cluster.";
 }
 
 export function listSites(members: readonly ClusterMember[]): string[] {

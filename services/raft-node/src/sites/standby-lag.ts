@@ -1,31 +1,34 @@
 import type { Instant } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
 
-interface Sample {
+interface AppliedIndexSample {
   readonly at: Instant;
   readonly index: number;
   readonly revision: number;
 }
 
-/** The number of samples at which they are downsampled. */
-const DOWNSAMPLE_AT = 2048;
+/** The list of samples is downsampled when it reaches this length. */
+const SAMPLE_COUNT_MAX = 2048;
 /** The largest relative error that downsampling adds to a lag. */
-const PRECISION = 0.05;
+const RELATIVE_ERROR_MAX = 0.05;
 
 /**
- * Remembers when this member applied which entry, to tell how far a standby is behind. Its own clock is
- * enough for that.
+ * Records when this member applied which log index, in order to compute how far a standby is behind. Only
+ * this member's clock is used.
  */
 export class StandbyLag {
-  #samples: Sample[] = [];
+  #samples: AppliedIndexSample[] = [];
 
-  applied(sample: Sample): void {
+  applied(sample: AppliedIndexSample): void {
     if (sample.index === this.#samples.at(-1)?.index) return;
-    if (this.#samples.length >= DOWNSAMPLE_AT) this.#downsample(sample.at);
+    if (this.#samples.length >= SAMPLE_COUNT_MAX) this.#downsample(sample.at);
     this.#samples.push(sample);
   }
 
-  /** Returns the index that was applied at that time, or the oldest one that is known. */
+  /**
+   * Returns the applied index at the given time. For a time before all samples, returns the oldest known
+   * index.
+   */
   indexAt(time: Instant): number {
     return (this.#samples.findLast(({ at }) => at <= time) ?? this.#samples[0])?.index ?? 0;
   }
@@ -38,24 +41,24 @@ export class StandbyLag {
    */
   measure(match: number, now: Instant): Lag {
     const samples = this.#samples;
-    const firstMissing = samples.findIndex(({ index }) => index > match);
-    if (firstMissing === -1) return { seconds: 0, revisions: 0 };
+    const firstUnreplicatedSample = samples.findIndex(({ index }) => index > match);
+    if (firstUnreplicatedSample === -1) return { seconds: 0, revisions: 0 };
     return {
-      seconds: (now - samples[firstMissing]!.at) / 1000,
-      revisions: samples.at(-1)!.revision - samples[Math.max(0, firstMissing - 1)]!.revision,
+      seconds: (now - samples[firstUnreplicatedSample]!.at) / 1000,
+      revisions: samples.at(-1)!.revision - samples[Math.max(0, firstUnreplicatedSample - 1)]!.revision,
     };
   }
 
   /**
-   * Drops each sample whose neighbours are close to each other, relative to their age. Fewer than a thousand
-   * samples remain for a year.
+   * Drops each sample whose neighbours are close together in time, relative to their age. A year of samples
+   * shrinks to fewer than a thousand.
    */
   #downsample(now: Instant): void {
-    let keptAt = -Infinity;
+    let lastKeptSampleAt = -Infinity;
     this.#samples = this.#samples.filter(({ at }, index, all) => {
       const nextAt = all[index + 1]?.at ?? Infinity;
-      if (nextAt - keptAt <= Math.max(1, (now - at) * PRECISION)) return false;
-      keptAt = at;
+      if (nextAt - lastKeptSampleAt <= Math.max(1, (now - at) * RELATIVE_ERROR_MAX)) return false;
+      lastKeptSampleAt = at;
       return true;
     });
   }

@@ -9,17 +9,17 @@ export interface ChunkReaderOptions {
    * name.
    */
   readonly columns: readonly (StateColumn | ColumnRows)[];
-  /** The first row of a column, if it is not read from its beginning. */
+  /** The key at which the scan of each column starts. Default: the column's first key. */
   readonly from?: { readonly [column in StateColumn]?: Uint8Array };
-  /** The end of a column's rows, if it is not read to its end. */
+  /** The key at which the scan of each column ends. Default: the end of the column. */
   readonly to?: { readonly [column in StateColumn]?: Uint8Array };
-  /** Returns the value that is sent for a row. Default: the stored one. */
+  /** Transforms a row's value before it is sent. Default: the stored value is sent unchanged. */
   readonly sentValue?: (column: StateColumn, key: Uint8Array, value: Uint8Array) => Uint8Array;
-  /** Bytes of keys and values in a chunk. A larger row gets a chunk of its own. */
+  /** The maximum size of the keys and values in a chunk. A larger row gets a chunk of its own. */
   readonly chunkBytesMax: number;
 }
 
-interface Section {
+interface ColumnSection {
   readonly column: string;
   readonly keys: Uint8Array[];
   readonly values: Uint8Array[];
@@ -28,17 +28,17 @@ interface Section {
 type RowIterator = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
 
 /**
- * Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for
- * it.
+ * Splits the rows of the given columns into chunks. Rows are loaded from disk on another thread, so that
+ * writes don't wait for the disk.
  */
 export class ChunkReader implements Disposable {
-  readonly #columns: { readonly column: string; readonly rows: RowIterator }[];
+  readonly #remainingColumns: { readonly column: string; readonly rows: RowIterator }[];
   readonly #total = { rows: 0, bytes: 0 };
-  /** The chunk that is being filled. */
-  readonly #sections: Section[] = [];
+  /** The chunk that is being filled, as one section of rows per column. */
+  readonly #sections: ColumnSection[] = [];
   #chunkBytes = 0;
   /** The row that didn't fit into the last chunk. */
-  #pending: ReturnType<KeyValueIterator["next"]>;
+  #carriedOverRow: ReturnType<KeyValueIterator["next"]>;
 
   constructor(
     private readonly options: ChunkReaderOptions,
@@ -48,7 +48,7 @@ export class ChunkReader implements Disposable {
       readonly loaded: () => void;
     },
   ) {
-    this.#columns = options.columns.map((column) => {
+    this.#remainingColumns = options.columns.map((column) => {
       if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
       const from = options.from?.[column] ?? EMPTY_BYTES;
       const to = options.to?.[column];
@@ -61,26 +61,27 @@ export class ChunkReader implements Disposable {
 
   /** The rows and bytes of all chunks. `undefined` until `next` has returned the last chunk. */
   get total(): { readonly rows: number; readonly bytes: number } | undefined {
-    return this.#columns.length === 0 ? this.#total : undefined;
+    return this.#remainingColumns.length === 0 ? this.#total : undefined;
   }
 
   /**
-   * Returns the rows of the next chunk, or `undefined` if it must be called again after `loaded`.
+   * Returns the rows of the next chunk. Returns `undefined` while rows are being loaded from disk: call again
+   * after the `loaded` callback.
    *
    * @param bytesMax Overrides `chunkBytesMax`.
    */
   next(bytesMax: number = this.options.chunkBytesMax): readonly ColumnRows[] | undefined {
-    for (let current = this.#columns[0]; current !== undefined; current = this.#columns[0]) {
-      const { column, rows } = current;
+    for (let currentColumn = this.#remainingColumns[0]; currentColumn !== undefined; currentColumn = this.#remainingColumns[0]) {
+      const { column, rows } = currentColumn;
       if (this.#sections.at(-1)?.column !== column) this.#sections.push({ column, keys: [], values: [] });
-      if (this.#pending === undefined && rows.load?.(this.dependencies.loaded) === true) return undefined;
-      const row = this.#pending ?? rows.next();
-      this.#pending = undefined;
+      if (this.#carriedOverRow === undefined && rows.load?.(this.dependencies.loaded) === true) return undefined;
+      const row = this.#carriedOverRow ?? rows.next();
+      this.#carriedOverRow = undefined;
       if (row === undefined) {
         rows[Symbol.dispose]();
-        this.#columns.shift();
-      } else if (!this.#add(row.key, this.#sentValue(column, row.key, row.value), bytesMax)) {
-        this.#pending = row;
+        this.#remainingColumns.shift();
+      } else if (!this.#tryAddRow(row.key, this.#toSentValue(column, row.key, row.value), bytesMax)) {
+        this.#carriedOverRow = row;
         break;
       }
     }
@@ -89,16 +90,16 @@ export class ChunkReader implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const { rows } of this.#columns) rows[Symbol.dispose]();
+    for (const { rows } of this.#remainingColumns) rows[Symbol.dispose]();
   }
 
-  #sentValue(column: string, key: Uint8Array, value: Uint8Array): Uint8Array {
+  #toSentValue(column: string, key: Uint8Array, value: Uint8Array): Uint8Array {
     const { sentValue } = this.options;
     return sentValue !== undefined && isStateColumn(column) ? sentValue(column, key, value) : value;
   }
 
   /** @returns False if the chunk is too full for this row. */
-  #add(key: Uint8Array, value: Uint8Array, bytesMax: number): boolean {
+  #tryAddRow(key: Uint8Array, value: Uint8Array, bytesMax: number): boolean {
     const size = key.length + value.length;
     if (this.#chunkBytes > 0 && this.#chunkBytes + size > bytesMax) return false;
     const { keys, values } = this.#sections.at(-1)!;

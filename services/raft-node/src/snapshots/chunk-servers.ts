@@ -20,15 +20,15 @@ interface ChunkServerDependencies {
 }
 
 /**
- * Requests that may wait at once: enough for the windows of a few receivers. Further ones get no response,
- * and are sent again.
+ * The maximum number of chunk requests in progress: enough for the flow-control windows of a few receivers.
+ * Further requests get no response, and their senders retry.
  */
 const SNAPSHOT_REQUESTS_MAX = 64;
 const BACKUP_REQUESTS_MAX = 32;
 
 /**
- * Sends chunks of this member's state to other members. The subject names the requester, and the broker's
- * permissions guarantee that it is right.
+ * Creates the server that sends snapshot chunks to other members. A request's subject contains the
+ * requester's id, which the broker's permissions prevent from being forged.
  */
 export function createSnapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
@@ -36,12 +36,12 @@ export function createSnapshotServer(
 ): RelayServer {
   const options = { subject: subjects.snapshotFromAny(memberId), requestsMax: SNAPSHOT_REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ subject, payload, reply }) => {
-    const to = senderOf(subject) as MemberId | undefined;
+    const requesterId = senderOf(subject) as MemberId | undefined;
     const request = tryDecode(decodeSnapshotChunkRequest, payload);
-    if (to === undefined || request?.clusterId !== clusterId) return;
+    if (requesterId === undefined || request?.clusterId !== clusterId) return;
     const { clusterId: _, ...chunkRequest } = request;
     const id = server.admit(reply, startReadTimer(clock));
-    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, ...chunkRequest });
+    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to: requesterId, ...chunkRequest });
   });
   return server;
 }

@@ -10,7 +10,10 @@ export interface ChunkOptions {
   /** Bytes of keys and values in a chunk. */
   readonly chunkBytesMax: number;
   readonly windowChunks: number;
-  /** The windows of all views share these bytes. Default: each view has chunks of `chunkBytesMax`. */
+  /**
+   * The memory budget for the chunks in flight, shared by all open snapshot views. Default: no shared limit,
+   * and each chunk may have `chunkBytesMax`.
+   */
   readonly transferBytes?: number;
 }
 
@@ -20,20 +23,23 @@ interface OpenView {
   timer: Timer;
 }
 
-/** The most views that may be open at once. Each keeps old data on disk, and chunks in memory. */
+/** The maximum number of open snapshot views. Each view keeps old data on disk, and chunks in memory. */
 const VIEWS_MAX = 2;
 /** A view that is not read for this long is closed. Receivers give up sooner. */
 const IDLE_TIMEOUT_MS = 30_000;
 
 /**
- * The views of the state that are being read, one for each reader. A further reader must wait until one has
- * ended. Closing another view instead would make a backup fail, and could keep many members from ever
- * finishing their snapshots.
+ * Manages the open point-in-time views of the state, one for each reader of a snapshot or backup. When the
+ * limit is reached, a new reader must wait. Evicting an open view instead would make a backup fail, and could
+ * keep many members from ever finishing their snapshots.
  */
 export class OpenSnapshotViews<Reader> {
   readonly #views = new Map<Reader, OpenView>();
 
-  /** @param onAborted Called when a view ends that its reader has not closed. */
+  /**
+   * @param onAborted Called when a view is closed without its reader's request, for example after the idle
+   *   timeout.
+   */
   constructor(
     private readonly options: ChunkOptions & { readonly purpose: "snapshot" | "backup" },
     private readonly dependencies: {
@@ -52,26 +58,26 @@ export class OpenSnapshotViews<Reader> {
   }
 
   /**
-   * Opens a view, which replaces the reader's last one.
+   * Opens a view for a reader, and closes that reader's previous view.
    *
-   * @param rows Returns which rows the view shows. It may read the state.
+   * @param selectRows Returns which rows the view shows. It may read the state.
    * @returns False if there are too many views, or the state can't be read.
    */
-  open(reader: Reader, transfer: number, rows: () => Omit<ChunkReaderOptions, "chunkBytesMax">): boolean {
+  open(reader: Reader, transfer: number, selectRows: () => Omit<ChunkReaderOptions, "chunkBytesMax">): boolean {
     this.#drop(reader);
     if (this.#views.size >= VIEWS_MAX) return false;
     const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
-    const failed = (error: unknown): void => {
+    const onReadError = (error: unknown): void => {
       reportResponseFailure(reports, `a chunk of a ${purpose}`, error);
       this.abort(reader);
     };
     try {
       const view = new SnapshotView(
-        { ...this.options, ...rows(), transfer },
-        { store: state.store, position: state.stateMachine.position, failed, background, chunkBytes },
+        { ...this.options, ...selectRows(), transfer },
+        { store: state.store, position: state.stateMachine.position, failed: onReadError, background, chunkBytes },
       );
-      this.#views.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
+      this.#views.set(reader, { transfer, view, timer: this.#startIdleTimer(reader) });
       return true;
     } catch (error) {
       reportResponseFailure(reports, `a ${purpose}`, error);
@@ -79,13 +85,16 @@ export class OpenSnapshotViews<Reader> {
     }
   }
 
-  /** Returns the view of this transfer, and keeps it open for longer. `undefined`: there is none. */
+  /**
+   * Returns the reader's view for this transfer, and resets the view's idle timer. Returns `undefined` if
+   * there is no such view.
+   */
   use(reader: Reader, transfer: number): SnapshotView | undefined {
-    const open = this.#views.get(reader);
-    if (open?.transfer !== transfer) return undefined;
-    open.timer.cancel();
-    open.timer = this.#idleTimer(reader);
-    return open.view;
+    const openView = this.#views.get(reader);
+    if (openView?.transfer !== transfer) return undefined;
+    openView.timer.cancel();
+    openView.timer = this.#startIdleTimer(reader);
+    return openView.view;
   }
 
   close(reader: Reader, transfer: number): void {
@@ -102,16 +111,16 @@ export class OpenSnapshotViews<Reader> {
     for (const reader of [...this.#views.keys()]) this.abort(reader);
   }
 
-  #idleTimer(reader: Reader): Timer {
+  #startIdleTimer(reader: Reader): Timer {
     return this.dependencies.clock.setTimer(IDLE_TIMEOUT_MS, () => this.abort(reader));
   }
 
   #drop(reader: Reader): number | undefined {
-    const open = this.#views.get(reader);
-    if (open === undefined) return undefined;
+    const openView = this.#views.get(reader);
+    if (openView === undefined) return undefined;
     this.#views.delete(reader);
-    open.timer.cancel();
-    open.view[Symbol.dispose]();
-    return open.transfer;
+    openView.timer.cancel();
+    openView.view[Symbol.dispose]();
+    return openView.transfer;
   }
 }

@@ -9,9 +9,9 @@ import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messa
 export interface SnapshotFetcherOptions {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  /** Chunks that may be requested or not written yet, at once. */
+  /** The flow-control window: the maximum number of chunks that are requested but not yet written. */
   readonly windowChunks: number;
-  /** Limits the speed, so that Raft's own messages go first. */
+  /** The rate limit of the fetch, so that it doesn't delay Raft messages. */
   readonly bytesPerSecondMax: number;
   /** The timeout of one request, and the time after which the fetch is given up. See {@link ChunkFetcher}. */
   readonly responseTimeoutMs: number;
@@ -21,23 +21,24 @@ export interface SnapshotFetcherOptions {
 type FetchEffect = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
 /**
- * The progress of a fetch. `written` <= `next` <= `requested` <= `written` + window. Chunks before `written`
- * are on disk, those before `next` are with the applier, and those before `requested` are requested.
+ * The progress of a snapshot fetch, counted in chunks. Chunks before `written` are on disk, chunks before
+ * `next` have been passed to the applier, and chunks before `requested` have been requested. So `written` <=
+ * `next` <= `requested` <= `written` + `windowChunks`.
  */
-interface Transfer {
+interface SnapshotFetchProgress {
   readonly fetch: FetchEffect;
   readonly chunks: ChunkFetcher;
   readonly startedAt: number;
   written: number;
   next: number;
   requested: number;
-  /** The number of chunks. Infinity until the last one has arrived. */
+  /** The number of chunks in the snapshot. Infinity until the final chunk has arrived. */
   total: number;
-  /** Chunks that arrived before a missing one. */
+  /** Chunks that wait for an earlier chunk to arrive, by sequence number. */
   readonly outOfOrder: Map<number, Uint8Array>;
   bytes: number;
   readonly pacer: BytePacer;
-  /** The size of the last chunk. The next one is expected to have as much. */
+  /** The size of the most recent chunk, which serves as the estimate for the next chunk. */
   chunkBytes: number;
   timer: Timer | undefined;
 }
@@ -49,11 +50,11 @@ const FAILURE_MESSAGES = {
 };
 
 /**
- * Fetches a snapshot chunk by chunk, and gives the chunks to the applier in their order, only as fast as it
- * writes them.
+ * Fetches a snapshot chunk by chunk, and passes the chunks to the applier in order. It fetches only as fast
+ * as the applier writes.
  */
 export class SnapshotFetcher {
-  #transfer: Transfer | undefined;
+  #transfer: SnapshotFetchProgress | undefined;
 
   constructor(
     private readonly options: SnapshotFetcherOptions,
@@ -75,9 +76,9 @@ export class SnapshotFetcher {
     const { applier, clock, logger } = this.dependencies;
     const { from, transfer, snapshot } = fetch;
     const now = clock.now();
-    const progress: Transfer = {
+    const progress: SnapshotFetchProgress = {
       fetch,
-      chunks: this.#chunkFetcher(fetch),
+      chunks: this.#createChunkFetcher(fetch),
       startedAt: now,
       written: 0,
       next: 0,
@@ -119,15 +120,15 @@ export class SnapshotFetcher {
         const { clock, logger, raft } = this.dependencies;
         const { fetch, bytes, total, startedAt } = transfer;
         this.#stop();
-        const ms = Math.round(clock.now() - startedAt);
-        logger.info("fetched a snapshot", { index: fetch.snapshot.index, bytes, chunks: total, ms });
+        const elapsedMs = Math.round(clock.now() - startedAt);
+        logger.info("fetched a snapshot", { index: fetch.snapshot.index, bytes, chunks: total, ms: elapsedMs });
         return raft.tell({ kind: "snapshot-staged", transfer: report.transfer });
       }
     }
   }
 
-  /** Requests as many chunks as the window and the speed allow. */
-  #requestChunks(transfer: Transfer): void {
+  /** Requests as many chunks as the flow-control window and the rate limit allow. */
+  #requestChunks(transfer: SnapshotFetchProgress): void {
     const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
     while (transfer.requested < Math.min(transfer.written + windowChunks, transfer.total)) {
@@ -141,16 +142,16 @@ export class SnapshotFetcher {
       }
       const sequence = transfer.requested;
       transfer.requested += 1;
-      // A request counts against the rate at once. Otherwise a whole window would be requested together, and
-      // delay the sender's writes.
-      transfer.pacer.charge(0, now); // the time of a stall gives no credit
+      // A chunk's expected size is charged to the rate limiter when the chunk is requested. Otherwise a whole
+      // window of chunks would be requested in a burst, which would delay the sender's writes.
+      transfer.pacer.charge(0, now); // time spent stalled must not build up credit for a burst
       transfer.pacer.charge(transfer.chunkBytes, now);
       const expectedBytes = transfer.chunkBytes;
-      transfer.chunks.fetch(sequence, (outcome) => this.#fetched(transfer, outcome, expectedBytes));
+      transfer.chunks.fetch(sequence, (outcome) => this.#onChunkFetched(transfer, outcome, expectedBytes));
     }
   }
 
-  #chunkFetcher({ from, transfer }: FetchEffect): ChunkFetcher {
+  #createChunkFetcher({ from, transfer }: FetchEffect): ChunkFetcher {
     const { clusterId, memberId, responseTimeoutMs, giveUpMs } = this.options;
     return new ChunkFetcher(
       {
@@ -163,7 +164,7 @@ export class SnapshotFetcher {
     );
   }
 
-  #fetched(transfer: Transfer, chunk: ChunkOutcome, expectedBytes: number): void {
+  #onChunkFetched(transfer: SnapshotFetchProgress, chunk: ChunkOutcome, expectedBytes: number): void {
     if (transfer !== this.#transfer) return;
     if (typeof chunk === "string") return this.#fail(transfer, FAILURE_MESSAGES[chunk]);
     const { clock, applier } = this.dependencies;
@@ -173,15 +174,15 @@ export class SnapshotFetcher {
     transfer.chunkBytes = bytes.length;
     if (chunk.summary !== undefined) transfer.total = sequence + 1;
     transfer.outOfOrder.set(sequence, bytes);
-    for (let next = transfer.outOfOrder.get(transfer.next); next !== undefined;) {
+    for (let nextChunk = transfer.outOfOrder.get(transfer.next); nextChunk !== undefined;) {
       transfer.outOfOrder.delete(transfer.next);
       transfer.next += 1;
-      applier.tell({ kind: "snapshot-write", transfer: transfer.fetch.transfer, chunk: next });
-      next = transfer.outOfOrder.get(transfer.next);
+      applier.tell({ kind: "snapshot-write", transfer: transfer.fetch.transfer, chunk: nextChunk });
+      nextChunk = transfer.outOfOrder.get(transfer.next);
     }
   }
 
-  #fail(transfer: Transfer, why: string): void {
+  #fail(transfer: SnapshotFetchProgress, why: string): void {
     const { applier, raft, logger } = this.dependencies;
     const { from, transfer: transferId, snapshot } = transfer.fetch;
     this.#stop();

@@ -22,16 +22,19 @@ type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
 /** The part of the applier that handles snapshots and backups. */
 export class SnapshotHandler {
-  readonly #snapshots: OpenSnapshotViews<MemberId>;
-  /** By transfer, because a gateway may make several backups at once. */
-  readonly #backups: OpenSnapshotViews<number>;
+  readonly #snapshotViews: OpenSnapshotViews<MemberId>;
   /**
-   * Incremental backups have their own limit of views, so that a continuous backup neither waits for full
-   * ones nor blocks them.
+   * The views of full backups. They are keyed by transfer id, because one gateway may make several backups at
+   * once.
    */
-  readonly #incrementalBackups: OpenSnapshotViews<number>;
+  readonly #fullBackupViews: OpenSnapshotViews<number>;
+  /**
+   * The views of incremental backups. They have a separate limit, so that a continuous backup and full
+   * backups don't block each other.
+   */
+  readonly #incrementalBackupViews: OpenSnapshotViews<number>;
   readonly #staging: SnapshotStaging;
-  #installing = false;
+  #isInstalling = false;
 
   constructor(
     options: ChunkOptions,
@@ -43,36 +46,38 @@ export class SnapshotHandler {
       readonly background?: BackgroundPace;
     },
   ) {
-    const viewDependencies = { ...dependencies, chunkBytes: () => this.#chunkBytes(options) };
-    this.#snapshots = new OpenSnapshotViews(
+    const viewDependencies = { ...dependencies, chunkBytes: () => this.#computeChunkBytes(options) };
+    this.#snapshotViews = new OpenSnapshotViews(
       { ...options, purpose: "snapshot" },
       viewDependencies,
       (to, transfer) => dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
-    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
-    this.#incrementalBackups = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
+    this.#fullBackupViews = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
+    this.#incrementalBackupViews = new OpenSnapshotViews({ ...options, purpose: "backup" }, viewDependencies);
     this.#staging = new SnapshotStaging(dependencies);
   }
 
   /** Whether a snapshot is being installed. Then there is no state, and nothing may be read or applied. */
   get installing(): boolean {
-    return this.#installing;
+    return this.#isInstalling;
   }
 
-  /** @param installed Called when a "snapshot-install" is done, before it is reported. */
-  receive(message: SnapshotMessage, installed: () => void): void {
+  /**
+   * @param onInstalled Called when a "snapshot-install" has finished, before the result is reported.
+   */
+  receive(message: SnapshotMessage, onInstalled: () => void): void {
     switch (message.kind) {
       case "snapshot-open":
         return this.#openSnapshot(message);
       case "snapshot-close":
-        return this.#snapshots.close(message.to, message.transfer);
+        return this.#snapshotViews.close(message.to, message.transfer);
       case "snapshot-read":
         return this.#readSnapshot(message);
       case "backup-read":
         return this.#readBackup(message);
       case "backup-close":
-        this.#incrementalBackups.close(message.transfer, message.transfer);
-        return this.#backups.close(message.transfer, message.transfer);
+        this.#incrementalBackupViews.close(message.transfer, message.transfer);
+        return this.#fullBackupViews.close(message.transfer, message.transfer);
       case "snapshot-stage":
         return this.#staging.begin(message.transfer, message.snapshot);
       case "snapshot-write":
@@ -81,13 +86,13 @@ export class SnapshotHandler {
         return this.#staging.discard(message.transfer);
       case "snapshot-install": {
         const { state, reports } = this.dependencies;
-        this.#snapshots.abortAll();
-        this.#backups.abortAll();
-        this.#incrementalBackups.abortAll();
-        this.#installing = true;
+        this.#snapshotViews.abortAll();
+        this.#fullBackupViews.abortAll();
+        this.#incrementalBackupViews.abortAll();
+        this.#isInstalling = true;
         return state.install(message.index, () => {
-          this.#installing = false;
-          installed();
+          this.#isInstalling = false;
+          onInstalled();
           const { position, membership, condition } = state.stateMachine;
           reports.tell({ kind: "snapshot-installed", position, membership, condition });
         });
@@ -98,19 +103,19 @@ export class SnapshotHandler {
   }
 
   /**
-   * Divides one budget among all open views. The receivers, the main thread and the broker count in chunks
-   * too, so their memory follows. Letting a view wait for the budget would keep a joining member out for as
-   * long as a slow backup runs.
+   * Returns the chunk size that divides the memory budget among all open views. The receivers, the main
+   * thread and the broker also buffer a fixed number of chunks, so smaller chunks save memory there too.
+   * Making a new view wait for budget instead would block a joining member for as long as a slow backup runs.
    */
-  #chunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
-    const views = this.#snapshots.size + this.#backups.size + this.#incrementalBackups.size;
-    return Math.min(chunkBytesMax, transferBytes / windowChunks / views);
+  #computeChunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
+    const openViewCount = this.#snapshotViews.size + this.#fullBackupViews.size + this.#incrementalBackupViews.size;
+    return Math.min(chunkBytesMax, transferBytes / windowChunks / openViewCount);
   }
 
   #openSnapshot({ to, transfer }: Message<"snapshot-open">): void {
     const { state, reports } = this.dependencies;
     const { position, membership } = state.stateMachine;
-    if (this.#snapshots.open(to, transfer, () => ({ columns: SNAPSHOT_COLUMNS })))
+    if (this.#snapshotViews.open(to, transfer, () => ({ columns: SNAPSHOT_COLUMNS })))
       reports.tell({ kind: "snapshot-opened", to, transfer, position, membership });
     else reports.tell({ kind: "snapshot-closed", to, transfer });
   }
@@ -118,12 +123,13 @@ export class SnapshotHandler {
   #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
     const respond = (chunk: Uint8Array | undefined): void =>
       this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
-    const view = this.#snapshots.use(to, transfer);
+    const view = this.#snapshotViews.use(to, transfer);
     if (view === undefined) return respond(encodeSnapshotGone(transfer, sequence));
     const onChunk = (chunk: Uint8Array | undefined): void => {
       if (chunk !== undefined || sequence > 0 || (part?.offset ?? 0) > 0) return respond(chunk);
-      // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
-      this.#snapshots.abort(to);
+      // The receiver has restarted at the first chunk after a failure. A view can't rewind, so Raft must
+      // offer a new snapshot.
+      this.#snapshotViews.abort(to);
       respond(encodeSnapshotGone(transfer, sequence));
     };
     view.request(sequence, onChunk, part);
@@ -133,14 +139,15 @@ export class SnapshotHandler {
     const { state, reports } = this.dependencies;
     const respond = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
-    const find = (): SnapshotView | undefined =>
-      this.#backups.use(transfer, transfer) ?? this.#incrementalBackups.use(transfer, transfer);
-    // A request for a later part must not open another view, whose first chunk would have other bytes.
-    if (sequence === 0 && (part?.offset ?? 0) === 0 && find() === undefined) {
-      const views = since === 0 ? this.#backups : this.#incrementalBackups;
+    const findView = (): SnapshotView | undefined =>
+      this.#fullBackupViews.use(transfer, transfer) ?? this.#incrementalBackupViews.use(transfer, transfer);
+    // A request for a later part of the first chunk must not open a new view, because the new view's first
+    // chunk would have different bytes.
+    if (sequence === 0 && (part?.offset ?? 0) === 0 && findView() === undefined) {
+      const views = since === 0 ? this.#fullBackupViews : this.#incrementalBackupViews;
       views.open(transfer, transfer, () => backupRows(state, since, sinceIndex));
     }
-    const view = find();
+    const view = findView();
     if (view === undefined) respond();
     else view.request(sequence, respond, part);
   }
@@ -148,16 +155,17 @@ export class SnapshotHandler {
 
 function backupRows(
   { store, stateMachine }: AppliedState,
-  since: number,
+  sinceRevision: number,
   sinceIndex: number | undefined,
 ): Omit<ChunkReaderOptions, "chunkBytesMax"> {
-  if (since === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
-  const leases = sinceIndex === undefined ? undefined : stateMachine.leasesChangedAfter(sinceIndex);
+  if (sinceRevision === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
+  const changedLeases = sinceIndex === undefined ? undefined : stateMachine.leasesChangedAfter(sinceIndex);
   return {
-    columns: INCREMENTAL_BACKUP_COLUMNS.map((column) => (column === "lease" ? (leases ?? column) : column)),
+    columns: INCREMENTAL_BACKUP_COLUMNS.map((column) => (column === "lease" ? (changedLeases ?? column) : column)),
     sentValue: withoutTokenKey,
-    from: { event: firstEventRow(store, (since + 1) as Revision) },
-    // The keys of the leases may be most of the store's, and a restore finds them by itself.
+    from: { event: firstEventRow(store, (sinceRevision + 1) as Revision) },
+    // Leave out the index of each lease's keys: it may list most keys of the store, and a restore rebuilds
+    // it.
     to: { lease: ALL_LEASE_RECORDS.to },
   };
 }

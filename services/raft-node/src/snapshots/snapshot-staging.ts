@@ -12,22 +12,26 @@ import type { SnapshotReport } from "../messages/snapshot-messages";
 interface IncomingSnapshot {
   readonly transfer: number;
   readonly snapshot: SnapshotHead;
-  /** Chunks that arrived before the staging database was open. The window of the fetcher limits them. */
+  /**
+   * Chunks that arrived before the staging database was open. The fetcher's flow-control window limits their
+   * number.
+   */
   readonly waiting: Uint8Array[];
   store: KeyValueStore<StateColumn> | undefined;
   chunks: number;
+  /** The hash chain over the chunks that were written so far. */
   chain: Uint8Array;
   rows: number;
   bytes: number;
 }
 
 /**
- * Writes the chunks of a snapshot to a database beside the state. They become the state only after all
- * checks.
+ * Writes the chunks of an incoming snapshot to a staging database. That database replaces the member's state
+ * only after all checks have passed.
  */
 export class SnapshotStaging {
   #incoming: IncomingSnapshot | undefined;
-  #sealed: number | undefined;
+  #sealedTransferId: number | undefined;
 
   constructor(
     private readonly dependencies: {
@@ -48,7 +52,7 @@ export class SnapshotStaging {
       bytes: 0,
     };
     this.#incoming = incoming;
-    this.#sealed = undefined;
+    this.#sealedTransferId = undefined;
     this.dependencies.state.storage.stage((store) => {
       incoming.store = store;
       for (const chunk of incoming.waiting) this.write(transfer, chunk);
@@ -72,9 +76,9 @@ export class SnapshotStaging {
   }
 
   discard(transfer: number): void {
-    if (this.#incoming?.transfer !== transfer && this.#sealed !== transfer) return;
+    if (this.#incoming?.transfer !== transfer && this.#sealedTransferId !== transfer) return;
     this.#incoming = undefined;
-    this.#sealed = undefined;
+    this.#sealedTransferId = undefined;
     this.dependencies.state.storage.discard();
   }
 
@@ -139,7 +143,7 @@ export class SnapshotStaging {
     if (membership.isBootstrapped && !isSameConfiguration(membership.configuration, snapshot.configuration))
       return "its members differ";
     this.#incoming = undefined;
-    this.#sealed = transfer;
+    this.#sealedTransferId = transfer;
     this.dependencies.state.storage.seal(snapshot.index, () => {
       this.dependencies.reports.tell({ kind: "snapshot-staged", transfer });
     });

@@ -15,7 +15,7 @@ import { ChunkReader, type ChunkReaderOptions } from "./chunk-reader";
 
 export interface SnapshotViewOptions extends ChunkReaderOptions {
   readonly transfer: number;
-  /** The newest chunks are kept in case the receiver requests them again. */
+  /** How many of the newest chunks are kept, in case the receiver requests them again. */
   readonly windowChunks: number;
 }
 
@@ -26,19 +26,24 @@ interface ChunkRequest {
 }
 
 /**
- * The state at one position, in chunks. All iterators are created in one turn of the thread that writes, so
- * they show the same moment, also while the state changes. The caller must dispose of a view, because it
- * keeps old data on disk.
+ * A point-in-time view of the state, served in chunks. All iterators are created together on the writing
+ * thread, so they see the same moment even while the state changes. The caller must dispose of the view,
+ * because it keeps old data on disk.
  */
 export class SnapshotView implements Disposable {
   readonly position: AppliedPosition;
-  readonly #source: ChunkReader;
-  /** The last chunk of `#window` has the sequence `#produced - 1`. */
-  readonly #window: Uint8Array[] = [];
-  /** The waiting requests. The first one waits for the disk, or for the end of a pause. */
+  readonly #chunkReader: ChunkReader;
+  /**
+   * The most recently produced chunks, oldest first. The last one has the sequence number
+   * `#producedChunkCount - 1`.
+   */
+  readonly #recentChunks: Uint8Array[] = [];
+  /**
+   * The queue of chunk requests. The first request waits for the disk, or for the end of a throttling pause.
+   */
   readonly #requests: ChunkRequest[] = [];
-  #produced = 0;
-  #chain = EMPTY_BYTES;
+  #producedChunkCount = 0;
+  #chainHash = EMPTY_BYTES;
   #pauseTimer: Timer | undefined;
 
   constructor(
@@ -54,15 +59,16 @@ export class SnapshotView implements Disposable {
     },
   ) {
     this.position = dependencies.position;
-    this.#source = new ChunkReader(options, {
+    this.#chunkReader = new ChunkReader(options, {
       store: dependencies.store,
       loaded: () => this.#serveRequests(),
     });
   }
 
   /**
-   * Calls `respond` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile.
-   * There is no chunk if it is no longer kept, too far ahead, or after the end.
+   * Requests a chunk. `respond` is called once, with the encoded SnapshotChunk, or with a "gone" marker if
+   * the view was closed meanwhile. It gets `undefined` if the chunk is no longer kept, is too far ahead, or
+   * lies beyond the end.
    *
    * @param part Default: the whole chunk.
    */
@@ -72,23 +78,23 @@ export class SnapshotView implements Disposable {
 
   [Symbol.dispose](): void {
     this.#pauseTimer?.cancel();
-    this.#source[Symbol.dispose]();
+    this.#chunkReader[Symbol.dispose]();
     for (const { sequence, respond } of this.#requests.splice(0))
       respond(encodeSnapshotGone(this.options.transfer, sequence));
   }
 
   #serveRequests(): void {
-    for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
+    for (let request = this.#requests[0]; request !== undefined; request = this.#requests[0]) {
       try {
-        if (!this.#produceUpTo(first.sequence)) return;
+        if (!this.#produceUpTo(request.sequence)) return;
       } catch (error) {
         return this.dependencies.failed(error);
       }
       this.#requests.shift();
-      const oldest = this.#produced - this.#window.length;
-      const chunk = this.#window[first.sequence - oldest];
-      const isLast = this.#source.total !== undefined && first.sequence === this.#produced - 1;
-      first.respond(chunk && encodeChunkPart(chunk, first.part, isLast));
+      const oldestKeptSequence = this.#producedChunkCount - this.#recentChunks.length;
+      const chunk = this.#recentChunks[request.sequence - oldestKeptSequence];
+      const isLast = this.#chunkReader.total !== undefined && request.sequence === this.#producedChunkCount - 1;
+      request.respond(chunk && encodeChunkPart(chunk, request.part, isLast));
     }
   }
 
@@ -99,28 +105,28 @@ export class SnapshotView implements Disposable {
    */
   #produceUpTo(sequence: number): boolean {
     // Requests may arrive out of order, but never by more than a window.
-    if (sequence >= this.#produced + this.options.windowChunks) return true;
-    while (sequence >= this.#produced && this.#source.total === undefined) {
+    if (sequence >= this.#producedChunkCount + this.options.windowChunks) return true;
+    while (sequence >= this.#producedChunkCount && this.#chunkReader.total === undefined) {
       // The first chunk has the full size, because a backup looks for the state's revision in it.
-      const bytesMax = this.#produced === 0 ? undefined : this.dependencies.chunkBytes?.();
-      const columns = this.#pauseTimer === undefined ? this.#source.next(bytesMax) : undefined;
+      const bytesMax = this.#producedChunkCount === 0 ? undefined : this.dependencies.chunkBytes?.();
+      const columns = this.#pauseTimer === undefined ? this.#chunkReader.next(bytesMax) : undefined;
       if (columns === undefined) return false;
-      this.#produce(columns);
+      this.#produceChunk(columns);
     }
     return true;
   }
 
-  #produce(columns: readonly ColumnRows[]): void {
+  #produceChunk(columns: readonly ColumnRows[]): void {
     const { transfer, windowChunks } = this.options;
     const rows = encodeSnapshotRows(columns);
-    this.#chain = chainChunk(this.#chain, rows);
-    const { total } = this.#source;
+    this.#chainHash = chainChunk(this.#chainHash, rows);
+    const { total } = this.#chunkReader;
     const summary = total && { ...this.position, ...total };
-    this.#window.push(
-      encodeSnapshotChunk({ transfer, sequence: this.#produced, rows, chain: this.#chain, summary }),
+    this.#recentChunks.push(
+      encodeSnapshotChunk({ transfer, sequence: this.#producedChunkCount, rows, chain: this.#chainHash, summary }),
     );
-    if (this.#window.length > windowChunks) this.#window.shift();
-    this.#produced += 1;
+    if (this.#recentChunks.length > windowChunks) this.#recentChunks.shift();
+    this.#producedChunkCount += 1;
     const { background } = this.dependencies;
     const resume = (): void => {
       this.#pauseTimer = undefined;

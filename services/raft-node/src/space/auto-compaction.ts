@@ -13,15 +13,20 @@ export type ScheduledCompaction =
 
 const HOUR_MS = 3_600_000;
 /**
- * A shorter period would compact more often than is useful, and would need samples faster than timers are
- * exact.
+ * The shortest allowed compaction period. A shorter period would compact more often than is useful, and would
+ * need samples at intervals below the precision of timers.
  */
 export const PERIOD_MS_MIN = 1000;
-/** Keeps the list of samples bounded. With this period a sample is taken every 6 minutes. */
+/**
+ * The longest allowed compaction period, ten years. It bounds the list of revision samples, which grows by
+ * one sample every 6 minutes.
+ */
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
 /** How often the mode "revision" checks (etcd: server/etcdserver/api/v3compactor/revision.go). */
 const REVISION_MODE_EVERY_MS = 5 * 60_000;
-/** The default retention of the mode "space". Kubernetes keeps as much. */
+/**
+ * The default minimum retention in the compaction mode "space". Kubernetes also keeps 5 minutes of history.
+ */
 const SPACE_RETENTION_DEFAULT = "5m";
 /** Samples per period (etcd: v3compactor/periodic.go). */
 const SAMPLES_PER_PERIOD = 10;
@@ -36,15 +41,15 @@ export function parseAutoCompaction(
   mode: AutoCompactionMode,
   retention = mode === "space" ? SPACE_RETENTION_DEFAULT : "0",
 ): AutoCompaction | "invalid" | undefined {
-  const number = /^\d{1,15}$/.test(retention) ? Number(retention) : undefined;
+  const bareNumber = /^\d{1,15}$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
-    if (number === undefined) return "invalid";
-    return number === 0 ? undefined : { mode, revisions: number, everyMs: REVISION_MODE_EVERY_MS };
+    if (bareNumber === undefined) return "invalid";
+    return bareNumber === 0 ? undefined : { mode, revisions: bareNumber, everyMs: REVISION_MODE_EVERY_MS };
   }
-  const periodMs = number === undefined ? parseDurationMs(retention) : number * HOUR_MS;
+  const periodMs = bareNumber === undefined ? parseDurationMs(retention) : bareNumber * HOUR_MS;
   if (periodMs === 0) return mode === "space" ? { mode, keptMs: 0 } : undefined;
-  const fits = periodMs !== undefined && periodMs >= PERIOD_MS_MIN && periodMs <= PERIOD_MS_MAX;
-  if (!fits) return "invalid";
+  const isPeriodValid = periodMs !== undefined && periodMs >= PERIOD_MS_MIN && periodMs <= PERIOD_MS_MAX;
+  if (!isPeriodValid) return "invalid";
   return mode === "space" ? { mode, keptMs: Math.round(periodMs) } : { mode, periodMs };
 }
 
@@ -55,14 +60,15 @@ export interface CompactionSchedule {
   /** How often `sample` must be called. */
   readonly everyMs: number;
   /**
-   * Records the current revision. Every member does so, so that a new leader knows the past.
+   * Records the current revision. Every member takes these samples, so that a new leader knows which revision
+   * was current when.
    *
    * @returns The revision that the leader must compact to now, if any.
    */
   sample(revision: Revision, now: number): Revision | undefined;
   /**
-   * The store was compacted to `revision`, by this leader or by a client. Until this call `sample` returns
-   * the same revision again.
+   * Reports that the store was compacted to `revision`, by this leader or by a client. Until this call,
+   * `sample` keeps returning a revision to compact to.
    */
   succeeded(revision: Revision, now: number): void;
 }
@@ -76,7 +82,7 @@ export function createCompactionSchedule(
     : new RevisionSchedule(setting.revisions, setting.everyMs);
 }
 
-interface Sample {
+interface RevisionSample {
   readonly at: number;
   readonly revision: Revision;
 }
@@ -85,10 +91,13 @@ interface Sample {
 class PeriodicSchedule implements CompactionSchedule {
   readonly everyMs: number;
   readonly #intervalMs: number;
-  /** Oldest first. The first sample is the newest one that is at least a period old, once there is one. */
-  #samples: Sample[] = [];
-  #compacted = 0 as Revision;
-  #nextAt: number;
+  /**
+   * The revision samples, oldest first. Of the samples that are at least one period old, only the newest is
+   * kept.
+   */
+  #samples: RevisionSample[] = [];
+  #compactedRevision = 0 as Revision;
+  #nextCompactionAt: number;
 
   constructor(
     private readonly periodMs: number,
@@ -96,7 +105,7 @@ class PeriodicSchedule implements CompactionSchedule {
   ) {
     this.#intervalMs = Math.min(periodMs, HOUR_MS);
     this.everyMs = this.#intervalMs / SAMPLES_PER_PERIOD;
-    this.#nextAt = startedAt + periodMs;
+    this.#nextCompactionAt = startedAt + periodMs;
   }
 
   sample(revision: Revision, now: number): Revision | undefined {
@@ -109,19 +118,19 @@ class PeriodicSchedule implements CompactionSchedule {
       expiredCount += 1;
     if (expiredCount > 0) this.#samples = this.#samples.slice(expiredCount);
     const [oldest] = this.#samples;
-    if (now < this.#nextAt || oldest!.at > now - this.periodMs) return undefined;
-    return oldest!.revision > this.#compacted ? oldest!.revision : undefined;
+    if (now < this.#nextCompactionAt || oldest!.at > now - this.periodMs) return undefined;
+    return oldest!.revision > this.#compactedRevision ? oldest!.revision : undefined;
   }
 
   succeeded(revision: Revision, now: number): void {
-    this.#compacted = revision;
-    this.#nextAt = now + this.#intervalMs;
+    this.#compactedRevision = revision;
+    this.#nextCompactionAt = now + this.#intervalMs;
   }
 }
 
 /** Keeps the last `revisions` revisions. */
 class RevisionSchedule implements CompactionSchedule {
-  #compacted = 0 as Revision;
+  #compactedRevision = 0 as Revision;
 
   constructor(
     private readonly revisions: number,
@@ -129,11 +138,11 @@ class RevisionSchedule implements CompactionSchedule {
   ) {}
 
   sample(revision: Revision): Revision | undefined {
-    const target = (revision - this.revisions) as Revision;
-    return target > 0 && target > this.#compacted ? target : undefined;
+    const targetRevision = (revision - this.revisions) as Revision;
+    return targetRevision > 0 && targetRevision > this.#compactedRevision ? targetRevision : undefined;
   }
 
   succeeded(revision: Revision): void {
-    this.#compacted = revision;
+    this.#compactedRevision = revision;
   }
 }

@@ -33,10 +33,10 @@ export class AutoCompactor {
   tick(): void {
     const { schedule, view, clock } = this.dependencies;
     const { raft, position } = view();
-    const target = schedule.sample(position.revision, clock.now());
-    if (target === undefined || raft.role !== "leader") return;
-    if (target <= position.compactRevision) return schedule.succeeded(target, clock.now());
-    this.#compact(target);
+    const targetRevision = schedule.sample(position.revision, clock.now());
+    if (targetRevision === undefined || raft.role !== "leader") return;
+    if (targetRevision <= position.compactRevision) return schedule.succeeded(targetRevision, clock.now());
+    this.#compact(targetRevision);
   }
 
   #compact(revision: Revision): void {
@@ -68,8 +68,8 @@ export function proposeCompaction(
 }
 
 /**
- * Creates the ticker that drives automatic compaction. It takes the first sample of the revision now, and the
- * others once it is started.
+ * Creates the ticker that drives automatic compaction. The current revision is sampled once now, and then
+ * periodically after the ticker is started.
  */
 export function createAutoCompactionTicker(
   setting: ScheduledCompaction,

@@ -8,19 +8,22 @@ import { decodeCommandBatch } from "@quorate/wire";
 
 const SAMPLED_KEYS_MAX = 64;
 const KEY_BYTES_MAX = 128;
-/** The bytes of the log between two samples. So the samples cover about a sixteenth of a small quota. */
+/**
+ * A key is sampled each time `quotaFraction` of the quota was written, clamped to `bytesMin` and `bytesMax`.
+ * So the 64 samples cover about a sixteenth (64/1024) of a small quota.
+ */
 const SAMPLE_SPACING = { quotaFraction: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
 
 type Put = Extract<RequestOp, { kind: "put" }>["request"];
 
 /**
- * Finds the prefix that gets most of the written bytes, from samples of the log. The sizes of prefixes can't
- * tell that: a key that is rewritten again and again fills the store with history, while its prefix keeps its
- * size.
+ * Finds the key prefix that receives most of the written bytes, by sampling the log. The current sizes of
+ * prefixes don't reveal that: a key that is overwritten repeatedly fills the store with history, while the
+ * size of its prefix stays the same.
  */
 export class HotPrefixSampler {
   /** The sampled keys as binary strings, oldest first. */
-  readonly #keys: string[] = [];
+  readonly #sampledKeys: string[] = [];
   readonly #spacingBytes: number;
   #bytesUntilSample: number;
 
@@ -33,7 +36,7 @@ export class HotPrefixSampler {
   /** The longest prefix or key that has more than half of the samples, if any. */
   get name(): string | undefined {
     const counts = new Map<string, number>();
-    for (const key of this.#keys)
+    for (const key of this.#sampledKeys)
       for (let end = 1; end <= key.length; end += 1) {
         if (end < key.length && (end === 1 || key[end - 1] !== "/")) continue;
         const prefix = key.slice(0, end);
@@ -41,7 +44,7 @@ export class HotPrefixSampler {
       }
     let longest = "";
     for (const [prefix, count] of counts)
-      if (2 * count > this.#keys.length && prefix.length > longest.length) longest = prefix;
+      if (2 * count > this.#sampledKeys.length && prefix.length > longest.length) longest = prefix;
     return longest === "" ? undefined : keyText(binaryStringToBytes(longest));
   }
 
@@ -56,10 +59,10 @@ export class HotPrefixSampler {
     for (const { key, value } of (tryDecode(decodeCommandBatch, data) ?? []).flatMap(findPuts)) {
       this.#bytesUntilSample -= key.length + value.length;
       for (; this.#bytesUntilSample < 0; this.#bytesUntilSample += this.#spacingBytes)
-        this.#keys.push(binaryString(key.subarray(0, KEY_BYTES_MAX)));
+        this.#sampledKeys.push(binaryString(key.subarray(0, KEY_BYTES_MAX)));
     }
-    this.#keys.splice(0, this.#keys.length - SAMPLED_KEYS_MAX);
-    // Otherwise every entry without puts would be decoded from now on.
+    this.#sampledKeys.splice(0, this.#sampledKeys.length - SAMPLED_KEYS_MAX);
+    // Postpone the next sample. Otherwise every following entry without puts would be decoded.
     if (this.#bytesUntilSample < data.length) this.#bytesUntilSample += this.#spacingBytes;
   }
 }

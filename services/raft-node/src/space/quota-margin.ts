@@ -26,34 +26,34 @@ export interface LeaderState {
 }
 
 /**
- * Lets the workers of a queue write while NOSPACE is active, because a queue that has filled the store can
- * shrink only through their writes. The client library marks their requests.
+ * Lets the workers of a job queue write beyond the quota while the NOSPACE alarm is active, because only
+ * their writes can shrink a queue that has filled the store. The client library flags their requests.
  *
- * The leader rewrites the proposal: it deactivates the alarm before each marked request, and activates the
- * alarm again after it. An entry is applied as a whole, so no client sees the alarm missing, and the state
- * machine needs no rule for it.
+ * The leader rewrites the proposal: it deactivates the alarm before each flagged request, and reactivates the
+ * alarm after it. An entry is applied atomically, so no client sees the alarm missing, and the state machine
+ * needs no special rule.
  */
 export class QuotaMargin {
   #term: Term | undefined;
   /** True if the last proposal may change the alarms. */
   #mayChangeAlarms = false;
   /** Until this index is applied, the applied alarms may differ from those at the end of the log. */
-  #alarmsKnownFrom = 0;
+  #alarmsKnownFromIndex = 0;
 
   /**
-   * @param bytes Workers may pass the alarm while the store holds from `min` to `max` bytes. An alarm in a
-   *   smaller store may have been raised by an operator, and must stop the workers too.
+   * @param bytes Queue workers may bypass the alarm while the store's size is between `min` and `max`. Below
+   *   `min`, an operator may have raised the alarm, so it must stop the workers too.
    */
   constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
 
   /**
-   * Rewrites a proposal if one of its requests may use the margin. Every proposal must pass through this
-   * method.
+   * Rewrites a proposal if one of its requests is flagged to bypass the NOSPACE alarm. Every proposal must
+   * pass through this method.
    *
    * @returns The entry to propose, which is `proposed` unless it was rewritten.
    */
   admit(proposed: ProposedEntry, { term, lastIndex, appliedIndex, condition }: LeaderState): ProposedEntry {
-    if (this.#mayChangeAlarms || term !== this.#term) this.#alarmsKnownFrom = lastIndex;
+    if (this.#mayChangeAlarms || term !== this.#term) this.#alarmsKnownFromIndex = lastIndex;
     this.#term = term;
     const { storedBytes } = condition;
     const isWithinMargin = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
@@ -61,9 +61,9 @@ export class QuotaMargin {
     const commands = alarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
     this.#mayChangeAlarms = commands?.some(({ kind }) => kind === "alarm") ?? true;
     // With outdated alarms, the entry could activate an alarm that an operator has just deactivated.
-    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFrom || !commands?.some(mayUseMargin))
+    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFromIndex || !commands?.some(mayUseMargin))
       return proposed;
-    return withoutAlarms(commands, alarms, proposed.requester);
+    return wrapInAlarmBypass(commands, alarms, proposed.requester);
   }
 }
 
@@ -72,26 +72,26 @@ function mayUseMargin({ kind, bytes }: RawCommand): boolean {
 }
 
 /**
- * Returns an entry that deactivates the alarms around each request that may use the margin. It has no trace
- * contexts, because these name commands by their positions.
+ * Returns an entry that deactivates the alarms before each flagged request, and reactivates them after it.
+ * The entry has no trace contexts, because those refer to commands by position, and the positions change.
  */
-function withoutAlarms(
+function wrapInAlarmBypass(
   commands: readonly RawCommand[],
   alarms: readonly Alarm[],
   requester: Requester,
 ): ProposedEntry {
-  const changes = (action: AlarmRequest["action"]): RawCommand[] =>
+  const createAlarmCommands = (action: AlarmRequest["action"]): RawCommand[] =>
     alarms.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest({ action, ...alarm }) }));
-  const deactivations = changes("deactivate");
-  const activations = changes("activate");
-  const rewritten = commands.flatMap((command) =>
+  const deactivations = createAlarmCommands("deactivate");
+  const activations = createAlarmCommands("activate");
+  const rewrittenCommands = commands.flatMap((command) =>
     mayUseMargin(command) ? [...deactivations, command, ...activations] : [command],
   );
   const respond = (bytes: Uint8Array): void => {
     const decoded = decodeNodeResponse(bytes);
     if (decoded.kind === "refused") return requester.respond(bytes);
-    const results = decoded.results.filter((_, position) => rewritten[position]!.kind !== "alarm");
+    const results = decoded.results.filter((_, position) => rewrittenCommands[position]!.kind !== "alarm");
     requester.respond(encodeResults(results));
   };
-  return { data: encodeCommandBatch(rewritten), requester: { ...requester, respond } };
+  return { data: encodeCommandBatch(rewrittenCommands), requester: { ...requester, respond } };
 }

@@ -29,38 +29,39 @@ interface AlarmProposal {
 }
 
 /**
- * The alarm is cleared below this fraction of the quota. With a fraction of 1, the next write would raise it
- * again.
+ * The NOSPACE alarm is cleared when the store's size falls below this fraction of the quota. The gap keeps
+ * the next write from raising the alarm again.
  */
 const CLEAR_BELOW_FRACTION = 0.9;
 /**
- * The workers of queues may fill the store up to this multiple of the quota. Then they wait for a compaction.
+ * The workers of job queues may fill the store up to this multiple of the quota. Beyond that, they too must
+ * wait for a compaction.
  */
-const MARGIN_FACTOR = 1.25;
+const QUEUE_WORKER_QUOTA_FACTOR = 1.25;
 
 /**
- * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many
- * clients. Before a proposal that would reach the quota, it proposes an entry that activates NOSPACE. While
- * the alarm is active, every member refuses the requests that take space when it applies them. So a refusal
- * is definite, and all members follow one rule.
+ * Enforces the storage quota on the leader. It refuses no proposal itself, because one proposal holds the
+ * requests of many clients. Instead it puts an entry that activates NOSPACE before a proposal that would
+ * reach the quota. While that alarm is active, every member refuses, at apply time, the requests that need
+ * space. So a refusal is definite, and all members follow the same rule.
  *
- * Proposals that are already on their way are still applied. The store may exceed the quota by the limit for
- * uncommitted entries. The workers of queues may go further: see {@link QuotaMargin}.
+ * Proposals that are already in flight are still applied, so the store may exceed the quota by up to the
+ * limit for uncommitted entries. The workers of job queues may exceed it further: see {@link QuotaMargin}.
  */
 export class SpaceAlarm {
   readonly margin: QuotaMargin;
   #leadership: { readonly term: Term; readonly established: boolean } | undefined;
   #condition: StoreCondition;
-  /** The last proposal of this leadership, until its outcome is known. */
-  #proposal: AlarmProposal | undefined;
-  /** The term in which a step of counting a prefix quota's keys is in flight. */
-  #countingTerm: Term | undefined;
+  /** The alarm change that this leader has proposed last, until its outcome is known. */
+  #pendingAlarmProposal: AlarmProposal | undefined;
+  /** Set to the current term while a proposal to count the keys under a prefix quota is in flight. */
+  #termOfPendingKeyCount: Term | undefined;
 
   constructor(
     private readonly options: SpaceAlarmOptions,
     private readonly dependencies: {
       readonly raft: ActorRef<RaftMessage>;
-      /** The condition when the state was opened. */
+      /** The store's size and alarms at start-up. */
       readonly condition: StoreCondition;
     },
   ) {
@@ -68,34 +69,34 @@ export class SpaceAlarm {
     const { quotaBytes } = options;
     this.margin = new QuotaMargin({
       min: CLEAR_BELOW_FRACTION * quotaBytes,
-      max: MARGIN_FACTOR * quotaBytes,
+      max: QUEUE_WORKER_QUOTA_FACTOR * quotaBytes,
     });
   }
 
   /** Retries a refused proposal. */
   tick(): void {
-    this.#countKeys();
+    this.#proposeKeyCountStep();
     this.#clearIfBelowQuota();
   }
 
   leadershipChanged({ role, term, established }: LeadershipChange): void {
-    if (role !== "leader" || term !== this.#leadership?.term) this.#proposal = undefined;
+    if (role !== "leader" || term !== this.#leadership?.term) this.#pendingAlarmProposal = undefined;
     this.#leadership = role === "leader" ? { term, established } : undefined;
   }
 
   /** Called when applied entries or a compaction have changed the store. */
   conditionChanged(condition: StoreCondition): void {
     this.#condition = condition;
-    this.#countKeys();
+    this.#proposeKeyCountStep();
     this.#clearIfBelowQuota();
   }
 
   /** Returns the alarm entry that must come directly before `data` in the log, if any. */
   entryBefore(data: Uint8Array, term: Term): ProposedEntry | undefined {
     if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
-    const isActive =
-      this.#proposal === undefined ? this.#spaceAlarms.length > 0 : this.#proposal.action === "activate";
-    if (isActive) return undefined;
+    const isAlarmActive =
+      this.#pendingAlarmProposal === undefined ? this.#spaceAlarms.length > 0 : this.#pendingAlarmProposal.action === "activate";
+    if (isAlarmActive) return undefined;
     const { memberId } = this.options;
     return this.#createAlarmEntry("activate", [{ action: "activate", type: "no-space", memberId }]);
   }
@@ -113,18 +114,18 @@ export class SpaceAlarm {
   }
 
   /**
-   * Proposes the next step of counting the keys of a large prefix that got a quota. The steps go through the
-   * log, so all members have the same count at each entry. Only one step is under way at a time, so the
-   * writes of clients get in between.
+   * When a large prefix gets a quota, its keys are counted in steps. This method proposes the next step. The
+   * steps go through the log, so all members have the same count at each entry. Only one step is in flight at
+   * a time, so that client writes are not held up.
    */
-  #countKeys(): void {
+  #proposeKeyCountStep(): void {
     if (this.#condition.isCountingQuotas !== true || this.#leadership?.established !== true) return;
     const { term } = this.#leadership;
-    if (term === this.#countingTerm) return;
-    this.#countingTerm = term;
+    if (term === this.#termOfPendingKeyCount) return;
+    this.#termOfPendingKeyCount = term;
     const respond = (bytes: Uint8Array): void => {
-      if (this.#countingTerm === term) this.#countingTerm = undefined;
-      if (decodeNodeResponse(bytes).kind !== "refused") this.#countKeys();
+      if (this.#termOfPendingKeyCount === term) this.#termOfPendingKeyCount = undefined;
+      if (decodeNodeResponse(bytes).kind !== "refused") this.#proposeKeyCountStep();
     };
     const bytes = encodeQuotaCommand({ action: "count" });
     this.dependencies.raft.tell(ownProposal(term, [{ kind: "quota", bytes }], respond));
@@ -134,7 +135,7 @@ export class SpaceAlarm {
   #clearIfBelowQuota(): void {
     const { quotaBytes, alarmClearing } = this.options;
     if (alarmClearing === "manual" || this.#leadership?.established !== true) return;
-    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes)
+    if (this.#pendingAlarmProposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes)
       return;
     const alarms = this.#spaceAlarms;
     if (alarms.length === 0) return;
@@ -146,9 +147,9 @@ export class SpaceAlarm {
 
   #createAlarmEntry(action: AlarmRequest["action"], requests: readonly AlarmRequest[]): ProposedEntry {
     const proposal: AlarmProposal = { action };
-    this.#proposal = proposal;
+    this.#pendingAlarmProposal = proposal;
     const respond = (): void => {
-      if (this.#proposal === proposal) this.#proposal = undefined;
+      if (this.#pendingAlarmProposal === proposal) this.#pendingAlarmProposal = undefined;
     };
     const data = encodeCommandBatch(
       requests.map((request) => ({ kind: "alarm", bytes: encodeAlarmRequest(request) })),

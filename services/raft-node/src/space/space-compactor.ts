@@ -41,9 +41,12 @@ import { costOfBatch, costOfBatchMax } from "./quota-cost";
 export interface SpaceCompactorDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
-  /** The bytes of the current keys and values; 0 while they are not counted. */
+  /**
+   * Returns the size of the current keys and values, without history. 0 if that size has not been counted
+   * yet.
+   */
   readonly liveBytes: () => number;
-  /** How old some past revisions are, as the member's timeline knows it at the start. */
+  /** The ages of some past revisions at start-up, read from the member's timeline file. */
   readonly historyAges: readonly RevisionAge[];
   /**
    * Called on every member when the free space has changed noticeably. The leader passes it on to the
@@ -57,51 +60,54 @@ export interface SpaceCompactorDependencies {
 type Proposal = Extract<RaftMessage, { kind: "propose" }>;
 
 /**
- * A sample is taken after `quotaFraction` of the quota was written, or `retentionFraction` of the minimum
- * retention has passed.
+ * A history sample is taken each time `quotaFraction` of the quota has been written, or `retentionFraction`
+ * of the minimum retention has passed.
  */
 const SAMPLE_EVERY = { quotaFraction: 1 / 256, retentionFraction: 1 / 20 };
 /**
- * The gateways are notified again when the free space or the history has changed by this fraction of the free
- * space.
+ * The gateways are notified again when the free space or the size of the history has changed by this fraction
+ * of the free space.
  */
-const NOTIFY_FRACTION = 1 / 16;
+const NOTIFY_CHANGE_FRACTION = 1 / 16;
 /** A compaction without a response, or one that failed, is proposed again after this time. */
-const RETRY_MS = 2000;
+const COMPACTION_RETRY_MS = 2000;
 /**
  * A physical compaction that makes no progress for this long counts as failed. The next compaction starts it
  * again.
  */
-const STALLED_MS = 60_000;
+const COMPACTION_STALL_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
 /**
- * The leader lets a proposal use the second half of the reserved space (see `reservedStoreBytes`) if it takes
- * at most this fraction of the free space.
+ * A proposal counts as small if it takes at most this fraction of the free space. The leader admits small
+ * proposals even when less than half of the reserved space (see `reservedStoreBytes`) is left.
  */
 const SMALL_PROPOSAL_FRACTION = 1 / 64;
 /**
  * A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't
- * counted in `#pending`.
+ * counted in `#unappliedCost`.
  */
 const NEGLIGIBLE_FRACTION = 1 / 4096;
 
-/** Runs on every member and takes samples. Only on the leader does it propose compactions. */
+/**
+ * Compacts old history when the store nears its quota. Every member samples the store's growth, but only the
+ * leader proposes compactions.
+ */
 export class SpaceCompactor {
   #samples: HistorySample[];
   #size: StoreSize;
-  #writtenBytes: number;
+  #totalWrittenBytes: number;
   #freedRevision: Revision;
-  #freedAt: number;
+  #lastCompactionProgressAt: number;
   /** The size of the store at the last call of `check`. */
   #bytesAtLastCheck = 0;
-  #lastNotice: { readonly room: Omit<StoreCapacity, "waitMs">; readonly roomAt: number } | undefined;
-  #proposed = { revision: 0, at: -Infinity };
+  #lastGatewayNotice: { readonly room: Omit<StoreCapacity, "waitMs">; readonly roomAt: number } | undefined;
+  #lastProposedCompaction = { revision: 0, at: -Infinity };
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
   /** The cost of the proposals that are not applied yet. */
-  #pending = { term: 0, bytes: 0 };
+  #unappliedCost = { term: 0, bytes: 0 };
   /**
-   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the
-   * responses before the new size. `undefined` except between these two reports.
+   * The quota cost of proposals that are answered, but not yet included in `#size`. The applier reports the
+   * responses first and the new size afterwards, so this field is set only between those two reports.
    */
   #uncountedBytes: number | undefined;
 
@@ -113,9 +119,9 @@ export class SpaceCompactor {
     const at = dependencies.clock.now();
     this.#size = size;
     this.#freedRevision = size.compactRevision;
-    this.#freedAt = at;
+    this.#lastCompactionProgressAt = at;
     this.#samples = firstSamples(size, dependencies.historyAges, at);
-    this.#writtenBytes = this.#samples.at(-1)!.writtenBytes;
+    this.#totalWrittenBytes = this.#samples.at(-1)!.writtenBytes;
   }
 
   /** The bytes that no compaction may free now. */
@@ -123,18 +129,21 @@ export class SpaceCompactor {
     return estimateRetainedBytes(this.#historyState(), this.policy);
   }
 
-  /** Called when the applier reports responses. {@link applied} follows. */
+  /**
+   * Called when the applier reports the responses of a batch. A call of {@link applied} with the new size
+   * follows.
+   */
   onResponses(): void {
     this.#uncountedBytes ??= 0;
   }
 
   applied(size: StoreSize): void {
-    const before = this.#size;
+    const previousSize = this.#size;
     this.#size = size;
     this.#uncountedBytes = undefined;
-    this.#writtenBytes += Math.max(0, size.storedBytes - before.storedBytes);
-    if (size.compactRevision > before.compactRevision) this.#freedAt = this.dependencies.clock.now();
-    if (this.#hasChanged) this.check();
+    this.#totalWrittenBytes += Math.max(0, size.storedBytes - previousSize.storedBytes);
+    if (size.compactRevision > previousSize.compactRevision) this.#lastCompactionProgressAt = this.dependencies.clock.now();
+    if (this.#hasSizeChangedNoticeably) this.check();
   }
 
   /** Called after a snapshot has replaced the state. */
@@ -145,34 +154,35 @@ export class SpaceCompactor {
 
   /** Called after each step of physical compaction. */
   freed(storedBytes: number, freedRevision: Revision): void {
-    const isDone = freedRevision > this.#freedRevision;
+    const isCompactionDone = freedRevision > this.#freedRevision;
     this.#size = { ...this.#size, storedBytes };
     this.#freedRevision = freedRevision;
-    this.#freedAt = this.dependencies.clock.now();
-    if (isDone || this.#hasChanged) this.check();
+    this.#lastCompactionProgressAt = this.dependencies.clock.now();
+    if (isCompactionDone || this.#hasSizeChangedNoticeably) this.check();
   }
 
   /**
-   * Takes a sample, notifies the gateways, and compacts, each if it is due. It must also be called regularly,
-   * because history grows old without a change of the store.
+   * Takes a history sample, notifies the gateways, and proposes a compaction, each only if due. This method
+   * must also be called periodically, because history becomes old enough to compact even without a change of
+   * the store.
    */
   check(): void {
     this.#bytesAtLastCheck = this.#size.storedBytes;
-    this.#sample();
+    this.#takeSampleIfDue();
     const history = this.#historyState();
     this.#notifyGateways(history);
-    const isStalled = history.present.at - this.#freedAt > STALLED_MS;
-    const target = chooseCompactionRevision(
+    const isStalled = history.present.at - this.#lastCompactionProgressAt > COMPACTION_STALL_MS;
+    const targetRevision = chooseCompactionRevision(
       isStalled ? { ...history, freedRevision: history.compactRevision } : history,
       this.policy,
     );
-    if (target !== undefined) this.#compact(target, history.present.at);
+    if (targetRevision !== undefined) this.#compact(targetRevision, history.present.at);
   }
 
   /**
-   * Checks a proposal of a gateway. Gateways refuse the clients that fill the store with history. But each
-   * gateway knows only its own writes. So the leader refuses a whole proposal before history would raise
-   * NOSPACE.
+   * Admission control for a gateway's proposal. Gateways refuse the clients that fill the store with history,
+   * but each gateway knows only its own writes. So as a last resort, the leader refuses a whole proposal
+   * before history would raise NOSPACE.
    *
    * @returns The proposal to go on with; `undefined` if it must be refused.
    */
@@ -182,23 +192,23 @@ export class SpaceCompactor {
     const freeBytes = this.#freeBytes;
     if (data.length < NEGLIGIBLE_FRACTION * freeBytes) return proposal;
     // A proposal of an earlier term may never be answered.
-    if (term > this.#pending.term) this.#pending = { term, bytes: 0 };
-    const pending = this.#pending;
-    const inFlightBytes = pending.bytes + (this.#uncountedBytes ?? 0);
-    const leftBytes = freeBytes - inFlightBytes;
+    if (term > this.#unappliedCost.term) this.#unappliedCost = { term, bytes: 0 };
+    const unappliedCost = this.#unappliedCost;
+    const inFlightBytes = unappliedCost.bytes + (this.#uncountedBytes ?? 0);
+    const freeBytesAfterInFlight = freeBytes - inFlightBytes;
     // While the store is half empty, the exact cost doesn't matter.
-    const isFarFromQuota = leftBytes - costOfBatchMax(data) > quotaBytes / 2;
+    const isFarFromQuota = freeBytesAfterInFlight - costOfBatchMax(data) > quotaBytes / 2;
     const cost = isFarFromQuota ? data.length : costOfBatch(data);
     if (cost === 0) return proposal;
-    if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * leftBytes) {
+    if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * freeBytesAfterInFlight) {
       const historyBytes = estimateHistoryBytes(this.#historyState());
-      const isShort = leftBytes - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
-      if (isShort && wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) && !this.#hasAlarm)
+      const isShortOfSpace = freeBytesAfterInFlight - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
+      if (isShortOfSpace && wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) && !this.#hasNoSpaceAlarm)
         return undefined;
     }
-    pending.bytes += cost;
+    unappliedCost.bytes += cost;
     const respond = (bytes: Uint8Array): void => {
-      pending.bytes -= cost;
+      unappliedCost.bytes -= cost;
       if (this.#uncountedBytes !== undefined) this.#uncountedBytes += cost;
       requester.respond(bytes);
     };
@@ -206,9 +216,10 @@ export class SpaceCompactor {
   }
 
   /**
-   * While NOSPACE is active, members refuse single requests. So the leader needn't refuse a whole proposal.
+   * Whether the NOSPACE alarm is active. The members then refuse individual requests at apply time, so the
+   * leader need not refuse a whole proposal.
    */
-  get #hasAlarm(): boolean {
+  get #hasNoSpaceAlarm(): boolean {
     return this.dependencies.view().condition.alarms.some(({ type }) => type === "no-space");
   }
 
@@ -216,38 +227,38 @@ export class SpaceCompactor {
     return Math.max(0, this.policy.quotaBytes - this.#size.storedBytes);
   }
 
-  get #hasChanged(): boolean {
+  get #hasSizeChangedNoticeably(): boolean {
     const bytesMin = Math.min(
       SAMPLE_EVERY.quotaFraction * this.policy.quotaBytes,
-      NOTIFY_FRACTION * this.#freeBytes,
+      NOTIFY_CHANGE_FRACTION * this.#freeBytes,
     );
     return Math.abs(this.#size.storedBytes - this.#bytesAtLastCheck) > bytesMin;
   }
 
-  #present(): HistorySample {
+  #createCurrentSample(): HistorySample {
     const at = this.dependencies.clock.now();
-    return { at, revision: this.#size.revision, writtenBytes: this.#writtenBytes };
+    return { at, revision: this.#size.revision, writtenBytes: this.#totalWrittenBytes };
   }
 
   #historyState(): HistoryState {
     return {
       ...this.#size,
       samples: this.#samples,
-      present: this.#present(),
+      present: this.#createCurrentSample(),
       liveBytes: this.dependencies.liveBytes(),
       freedRevision: this.#freedRevision,
     };
   }
 
-  #sample(): void {
+  #takeSampleIfDue(): void {
     const { quotaBytes, keptMs } = this.policy;
-    const last = this.#samples.at(-1)!;
-    const present = this.#present();
+    const lastSample = this.#samples.at(-1)!;
+    const currentSample = this.#createCurrentSample();
     const isDue =
-      present.writtenBytes - last.writtenBytes >= SAMPLE_EVERY.quotaFraction * quotaBytes ||
-      present.at - last.at >= SAMPLE_EVERY.retentionFraction * keptMs;
-    if (isDue && present.revision > last.revision)
-      this.#samples = withSample(this.#samples, present, this.#freedRevision);
+      currentSample.writtenBytes - lastSample.writtenBytes >= SAMPLE_EVERY.quotaFraction * quotaBytes ||
+      currentSample.at - lastSample.at >= SAMPLE_EVERY.retentionFraction * keptMs;
+    if (isDue && currentSample.revision > lastSample.revision)
+      this.#samples = withSample(this.#samples, currentSample, this.#freedRevision);
   }
 
   #notifyGateways(history: HistoryState): void {
@@ -255,28 +266,28 @@ export class SpaceCompactor {
     const compactableAt = Math.max(now, nextCompactableAt(history, this.policy));
     const freeBytes = this.#freeBytes;
     const historyBytes = Math.round(estimateHistoryBytes(history));
-    const lastNotice = this.#lastNotice;
-    const differs = (bytes: number, notifiedBytes: number): boolean =>
-      Math.abs(bytes - notifiedBytes) > NOTIFY_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);
+    const lastNotice = this.#lastGatewayNotice;
+    const differsNoticeably = (bytes: number, notifiedBytes: number): boolean =>
+      Math.abs(bytes - notifiedBytes) > NOTIFY_CHANGE_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);
     const hasChanged =
       lastNotice === undefined ||
-      differs(freeBytes, lastNotice.room.freeBytes) ||
-      differs(historyBytes, lastNotice.room.historyBytes) ||
-      (historyBytes > freeBytes && Math.abs(compactableAt - Math.max(now, lastNotice.roomAt)) > RETRY_MS);
+      differsNoticeably(freeBytes, lastNotice.room.freeBytes) ||
+      differsNoticeably(historyBytes, lastNotice.room.historyBytes) ||
+      (historyBytes > freeBytes && Math.abs(compactableAt - Math.max(now, lastNotice.roomAt)) > COMPACTION_RETRY_MS);
     if (!hasChanged) return;
-    const room = { ...this.policy, revision: history.present.revision, freeBytes, historyBytes };
-    this.#lastNotice = { room, roomAt: compactableAt };
-    const { freeSpaceChanged: roomChanged, clock } = this.dependencies;
-    roomChanged(() => ({ ...room, waitMs: Math.max(0, Math.ceil(compactableAt - clock.now())) }));
+    const capacity = { ...this.policy, revision: history.present.revision, freeBytes, historyBytes };
+    this.#lastGatewayNotice = { room: capacity, roomAt: compactableAt };
+    const { freeSpaceChanged, clock } = this.dependencies;
+    freeSpaceChanged(() => ({ ...capacity, waitMs: Math.max(0, Math.ceil(compactableAt - clock.now())) }));
   }
 
   #compact(revision: Revision, now: number): void {
     const { raft, view, logger } = this.dependencies;
-    const isRunning = this.#proposed.revision > this.#size.compactRevision;
-    if (isRunning && now - this.#proposed.at < RETRY_MS) return;
+    const isCompactionInFlight = this.#lastProposedCompaction.revision > this.#size.compactRevision;
+    if (isCompactionInFlight && now - this.#lastProposedCompaction.at < COMPACTION_RETRY_MS) return;
     const { role, term } = view().raft;
     if (role !== "leader") return;
-    this.#proposed = { revision, at: now };
+    this.#lastProposedCompaction = { revision, at: now };
     proposeCompaction(raft, term, revision, (failure) => {
       const outcome = failure === undefined ? "success" : "failure";
       if (now - this.#loggedAt[outcome] < LOG_EVERY_MS) return;

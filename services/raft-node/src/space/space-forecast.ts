@@ -4,8 +4,8 @@ interface SizeSample {
 }
 
 /**
- * The rate of growth is measured over the time in which the store last changed by `quotaFraction` of the
- * quota, but over `msMax` at most.
+ * The growth rate is measured over the most recent period in which the store's size changed by
+ * `quotaFraction` of the quota. That period is capped at `msMax`.
  */
 const RATE_WINDOW = { quotaFraction: 0.05, msMax: 3_600_000 };
 /**
@@ -18,7 +18,7 @@ const NO_GROWTH_MS = 5 * 60_000;
 const SAMPLES_MAX = 1024;
 
 /**
- * Tells when a store will be full if it goes on growing as it did. Has no clock: callers pass the time in
+ * Estimates when the store will be full at its current growth rate. It has no clock: callers pass the time in
  * milliseconds.
  */
 export class SpaceForecast {
@@ -30,11 +30,11 @@ export class SpaceForecast {
   recordSize(bytes: number, now: number): void {
     const samples = this.#samples;
     const last = samples.at(-1);
-    const isNew =
+    const isSampleDue =
       last === undefined ||
       now - last.at >= SAMPLE_EVERY.ms ||
       Math.abs(bytes - last.bytes) >= SAMPLE_EVERY.quotaFraction * this.quotaBytes;
-    if (!isNew) return;
+    if (!isSampleDue) return;
     samples.push({ at: now, bytes });
     while (samples.length > SAMPLES_MAX || now - samples[0]!.at > RATE_WINDOW.msMax) samples.shift();
   }
@@ -45,12 +45,12 @@ export class SpaceForecast {
    * @returns `undefined` if the store doesn't grow.
    */
   secondsLeft(bytes: number, now: number): number | undefined {
-    const earlier = this.#samples.findLast(({ at }) => now - at >= NO_GROWTH_MS);
-    if (earlier !== undefined && earlier.bytes >= bytes) return undefined;
+    const earlierSample = this.#samples.findLast(({ at }) => now - at >= NO_GROWTH_MS);
+    if (earlierSample !== undefined && earlierSample.bytes >= bytes) return undefined;
     const stepBytes = RATE_WINDOW.quotaFraction * this.quotaBytes;
-    const from =
+    const windowStartSample =
       this.#samples.findLast((sample) => Math.abs(bytes - sample.bytes) >= stepBytes) ?? this.#samples[0];
-    if (from === undefined || from.bytes >= bytes) return undefined;
-    return Math.round((Math.max(0, this.quotaBytes - bytes) * (now - from.at)) / (bytes - from.bytes) / 1000);
+    if (windowStartSample === undefined || windowStartSample.bytes >= bytes) return undefined;
+    return Math.round((Math.max(0, this.quotaBytes - bytes) * (now - windowStartSample.at)) / (bytes - windowStartSample.bytes) / 1000);
   }
 }

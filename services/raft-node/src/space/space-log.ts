@@ -5,9 +5,10 @@ import type { Alarm } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * A warning is repeated after this time, or when the store passes one of the fractions of the quota below.
+ * The warning that the store is filling up is repeated after this time, or sooner if the store passes the
+ * next of the `WARNING_FRACTIONS` of its quota.
  */
-const REPEAT_MS = 3_600_000;
+const WARNING_REPEAT_MS = 3_600_000;
 const WARNING_FRACTIONS = [0.5, 0.8, 0.9];
 
 const ALARM_EXPLANATIONS: Readonly<Record<Alarm["type"], string>> = {
@@ -29,33 +30,33 @@ export class SpaceLog {
   /**
    * Logs the alarms that were raised or cleared since the last call.
    *
-   * @param logAlarmChanges The active alarms. Those that were active before the start count as raised.
+   * @param alarms The active alarms. On the first call, all of them count as newly raised.
    */
   logAlarmChanges(alarms: readonly Alarm[]): void {
-    const before = this.#alarms;
-    if (alarms.length === 0 && before.length === 0) return;
+    const previousAlarms = this.#alarms;
+    if (alarms.length === 0 && previousAlarms.length === 0) return;
     this.#alarms = alarms;
-    for (const { type, memberId } of without(before, alarms))
+    for (const { type, memberId } of subtractAlarms(previousAlarms, alarms))
       this.logger.info(`alarm ${ALARM_NAMES[type]} is cleared`, { alarmOf: hexId(memberId) });
-    for (const { type, memberId } of without(alarms, before))
+    for (const { type, memberId } of subtractAlarms(alarms, previousAlarms))
       this.logger.warn(`alarm ${ALARM_NAMES[type]} is raised: ${ALARM_EXPLANATIONS[type]}`, {
         alarmOf: hexId(memberId),
       });
   }
 
-  warnIfFilling(usedBytes: number, status: SpaceFacts, prefix: () => string | undefined, now: number): void {
+  warnIfFilling(usedBytes: number, status: SpaceFacts, findGrowingPrefix: () => string | undefined, now: number): void {
     const { quotaBytes } = this;
-    const level = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
-    if (level <= this.#lastWarning.level && now - this.#lastWarning.at < REPEAT_MS) return;
+    const warningLevel = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
+    if (warningLevel <= this.#lastWarning.level && now - this.#lastWarning.at < WARNING_REPEAT_MS) return;
     const state = { usedBytes, quotaBytes, ...status };
     if (spaceProblem(state, undefined) === undefined) return;
-    const growing = prefix();
-    const { text, remedy } = spaceProblem(state, growing)!;
-    this.#lastWarning = { level, at: now };
-    this.logger.warn(`${text}. ${remedy}`, { ...state, prefix: growing });
+    const growingPrefix = findGrowingPrefix();
+    const { text, remedy } = spaceProblem(state, growingPrefix)!;
+    this.#lastWarning = { level: warningLevel, at: now };
+    this.logger.warn(`${text}. ${remedy}`, { ...state, prefix: growingPrefix });
   }
 }
 
-function without(alarms: readonly Alarm[], others: readonly Alarm[]): Alarm[] {
+function subtractAlarms(alarms: readonly Alarm[], others: readonly Alarm[]): Alarm[] {
   return alarms.filter((a) => !others.some((b) => a.type === b.type && a.memberId === b.memberId));
 }

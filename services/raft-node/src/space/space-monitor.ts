@@ -16,23 +16,26 @@ interface StoreState {
   readonly condition: StoreCondition;
 }
 
-/** A store can fill between two ticks. So it is also checked after a change by this fraction of the quota. */
+/**
+ * A store can fill up between two ticks. So its size is also checked whenever it has changed by this fraction
+ * of the quota.
+ */
 const CHECK_EVERY_FRACTION = 0.01;
 /**
- * Without automatic compaction, the status says for this long after a compaction that clients compact the
- * store.
+ * If automatic compaction is off, the status reports compaction "by clients" for this long after a client has
+ * compacted the store.
  */
 const CLIENT_COMPACTION_MS = 3_600_000;
 
 /**
- * Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode
- * "space".
+ * Monitors the size of the store, and warns before the store is full. In the compaction mode "space" it also
+ * keeps the history within the quota.
  */
 export class SpaceMonitor {
   readonly #compactor: SpaceCompactor | undefined;
   readonly #forecast: SpaceForecast;
-  readonly #prefix: HotPrefixSampler;
-  readonly #log: SpaceLog;
+  readonly #hotPrefixSampler: HotPrefixSampler;
+  readonly #spaceLog: SpaceLog;
   #storedBytes: number;
   #bytesAtLastCheck = 0;
   #compactedAt: number;
@@ -54,8 +57,8 @@ export class SpaceMonitor {
         toStoreSize(initialStore),
       );
     this.#forecast = new SpaceForecast(quotaBytes);
-    this.#prefix = new HotPrefixSampler(quotaBytes);
-    this.#log = new SpaceLog(quotaBytes, dependencies.logger);
+    this.#hotPrefixSampler = new HotPrefixSampler(quotaBytes);
+    this.#spaceLog = new SpaceLog(quotaBytes, dependencies.logger);
     this.#storedBytes = initialStore.condition.storedBytes;
     this.#compactedAt = initialStore.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
   }
@@ -66,11 +69,11 @@ export class SpaceMonitor {
 
   /** The prefix that gets most of the written bytes, if there is one. */
   get growingPrefix(): string | undefined {
-    return this.#prefix.name;
+    return this.#hotPrefixSampler.name;
   }
 
   start(): void {
-    this.#log.logAlarmChanges(this.initialStore.condition.alarms);
+    this.#spaceLog.logAlarmChanges(this.initialStore.condition.alarms);
     this.tick();
   }
 
@@ -79,51 +82,59 @@ export class SpaceMonitor {
     this.#check();
   }
 
-  /** Called when the applier reports responses. {@link applied} follows. */
+  /**
+   * Called when the applier reports the responses of a batch. A call of {@link applied} with the new size
+   * follows.
+   */
   onResponses(): void {
     this.#compactor?.onResponses();
   }
 
   applied(store: StoreState): void {
     this.#compactor?.applied(toStoreSize(store));
-    this.#changed(store.condition);
+    this.#onStoreChanged(store.condition);
   }
 
   /** Called after a snapshot has replaced the state. */
   replaced(store: StoreState): void {
     this.#compactor?.replaced(toStoreSize(store));
-    this.#changed(store.condition);
+    this.#onStoreChanged(store.condition);
   }
 
   compacted({ condition, freedRevision }: CompactionReport): void {
     this.#compactedAt = this.dependencies.clock.now();
     this.#compactor?.freed(condition.storedBytes, freedRevision);
-    this.#changed(condition);
+    this.#onStoreChanged(condition);
   }
 
   /**
-   * Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}.
+   * Wraps the applier's actor reference, so that the keys of committed entries are sampled for
+   * {@link growingPrefix}.
    */
   withKeySampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
-        if (message.kind === "apply") this.#prefix.committed(message.entries);
+        if (message.kind === "apply") this.#hotPrefixSampler.committed(message.entries);
         applier.tell(message);
       },
     };
   }
 
-  /** Wraps Raft's address, so that each proposal of a gateway must pass {@link SpaceCompactor.admit}. */
+  /**
+   * Wraps Raft's actor reference, so that each proposal from a gateway must pass
+   * {@link SpaceCompactor.admit}.
+   */
   withAdmissionControl(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
     const compactor = this.#compactor;
     if (compactor === undefined) return raft;
     return {
       tell: (message) => {
         if (message.kind !== "propose") return raft.tell(message);
-        const admitted = compactor.admit(message);
-        if (admitted !== undefined) return raft.tell(admitted);
+        const admittedProposal = compactor.admit(message);
+        if (admittedProposal !== undefined) return raft.tell(admittedProposal);
         const { role, term, leader } = this.dependencies.view().raft;
-        // Raft's own refusal sends the gateway to the leader.
+        // A follower lets Raft refuse the proposal, because Raft's refusal redirects the gateway to the
+        // leader.
         if (role !== "leader") return raft.tell(message);
         message.requester.span?.end("overloaded");
         message.requester.respond(encodeRefusalResponse("overloaded", { term, leader }));
@@ -139,11 +150,11 @@ export class SpaceMonitor {
     return this.#compactor?.retainedBytes ?? this.#storedBytes;
   }
 
-  #changed({ storedBytes, alarms }: StoreCondition): void {
+  #onStoreChanged({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
     if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes)
       this.#check();
-    this.#log.logAlarmChanges(alarms);
+    this.#spaceLog.logAlarmChanges(alarms);
   }
 
   #check(): void {
@@ -152,13 +163,13 @@ export class SpaceMonitor {
     const bytes = this.#retainedBytes;
     this.#bytesAtLastCheck = this.#storedBytes;
     this.#forecast.recordSize(bytes, now);
-    this.#log.warnIfFilling(this.#storedBytes, this.#statusAt(bytes, now), () => this.#prefix.name, now);
+    this.#spaceLog.warnIfFilling(this.#storedBytes, this.#statusAt(bytes, now), () => this.#hotPrefixSampler.name, now);
   }
 
   #statusAt(keptBytes: number, now: number): SpaceFacts {
-    const byClients = now - this.#compactedAt < CLIENT_COMPACTION_MS ? "clients" : "off";
+    const manualCompactionStatus = now - this.#compactedAt < CLIENT_COMPACTION_MS ? "clients" : "off";
     return {
-      compaction: this.options.autoCompaction?.mode ?? byClients,
+      compaction: this.options.autoCompaction?.mode ?? manualCompactionStatus,
       keptBytes: Math.round(keptBytes),
       secondsLeft: this.#forecast.secondsLeft(keptBytes, now),
     };

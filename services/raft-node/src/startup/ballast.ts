@@ -30,33 +30,33 @@ export const BALLAST_CHECK_MS = 10_000;
 /** The ballast takes at most this fraction of the free space, so that it does not fill the disk itself. */
 const FREE_FRACTION_MAX = 1 / 4;
 /**
- * The file is written and synced in steps of this size, so that the syncs of the log wait for one step at
- * most.
+ * The ballast file is written and synced in steps of this size, so that a sync of the Raft log never waits
+ * for more than one step.
  */
 const STEP_BYTES = 1024 * 1024;
 const STEP_PAUSE_MS = 20;
 
 /**
- * Reserves space for a full disk: a file of random bytes beside the databases. A member ends when its disk is
- * full. It needs free space to open its databases again, because RocksDB writes new files during recovery.
- * `deleteBallast` frees the space.
+ * Reserves disk space in a file of random bytes beside the databases. A member exits when its disk is full,
+ * and needs free space to reopen its databases, because RocksDB writes new files during recovery.
+ * `deleteBallast` then frees the reserved space.
  */
 export class Ballast implements AsyncDisposable {
   #timer: Timer | undefined;
-  #growing: Promise<void> = Promise.resolve();
-  #stopped = false;
+  #growthInProgress: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
   constructor(
     private readonly options: BallastOptions,
     private readonly dependencies: BallastDependencies,
   ) {}
 
-  /** Checks for free space until it is disposed of. */
+  /** Starts the periodic check that grows the ballast file when there is enough free space. */
   start(): void {
     if (this.options.ballastBytes === 0) return;
     this.#timer = this.dependencies.clock.setTimer(BALLAST_CHECK_MS, () => {
-      this.#growing = this.growIfPossible().finally(() => {
-        if (!this.#stopped) this.start();
+      this.#growthInProgress = this.growIfPossible().finally(() => {
+        if (!this.#isStopped) this.start();
       });
     });
   }
@@ -70,8 +70,8 @@ export class Ballast implements AsyncDisposable {
     const { logger } = this.dependencies;
     const path = join(dataDir, BALLAST_FILE);
     try {
-      const missing = ballastBytes - ((await stat(path).catch(() => undefined))?.size ?? 0);
-      if (missing <= 0 || (await this.#freeBytes()) * FREE_FRACTION_MAX < missing) return;
+      const missingBytes = ballastBytes - ((await stat(path).catch(() => undefined))?.size ?? 0);
+      if (missingBytes <= 0 || (await this.#freeBytes()) * FREE_FRACTION_MAX < missingBytes) return;
       if (await this.#grow(path)) logger.info("the ballast file is complete", { bytes: ballastBytes });
     } catch (error) {
       logger.warn("the ballast file could not be written", { error: error as Error });
@@ -79,19 +79,23 @@ export class Ballast implements AsyncDisposable {
     }
   }
 
-  /** Waits for the current step. */
+  /** Stops the periodic check, and waits for a write in progress. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
-    await this.#growing;
+    await this.#growthInProgress;
   }
 
-  /** @returns Whether the ballast is complete. Free space may have shrunk, or this process may be ending. */
+  /**
+   * Appends to the ballast file until it has its full size.
+   *
+   * @returns False if it stopped early, because free space ran low or the process is stopping.
+   */
   async #grow(path: string): Promise<boolean> {
     const { ballastBytes } = this.options;
     await using file = await open(path, "a", 0o600);
     for (let { size } = await file.stat(); size < ballastBytes; { size } = await file.stat()) {
-      if (this.#stopped || (await this.#freeBytes()) < ballastBytes) return false;
+      if (this.#isStopped || (await this.#freeBytes()) < ballastBytes) return false;
       // Random bytes, because a file system can't compress them.
       await file.write(randomFillSync(new Uint8Array(Math.min(STEP_BYTES, ballastBytes - size))));
       await file.datasync();
@@ -108,8 +112,8 @@ export class Ballast implements AsyncDisposable {
 /* eslint-disable quorate/no-blocking-calls -- the rest runs at the start, or when the start has failed */
 
 /**
- * Called before the databases are opened. Removes the ballast if the disk is nearly full, and shrinks it if
- * the option is smaller now.
+ * Deletes the ballast file if the disk is nearly full, and shrinks it if `--ballast-bytes` was lowered.
+ * Called before the databases are opened.
  */
 export function trimBallastAtStart(
   options: BallastOptions,
@@ -119,8 +123,8 @@ export function trimBallastAtStart(
   const path = join(dataDir, BALLAST_FILE);
   const size = sizeOf(path);
   if (size === 0) return;
-  const free = dependencies.freeBytes?.(dataDir) ?? inspectFileSystem(dataDir).freeBytes;
-  if (free < ballastBytes) return deleteBallast(dataDir, dependencies.logger);
+  const availableBytes = dependencies.freeBytes?.(dataDir) ?? inspectFileSystem(dataDir).freeBytes;
+  if (availableBytes < ballastBytes) return deleteBallast(dataDir, dependencies.logger);
   if (size > ballastBytes) {
     if (ballastBytes === 0) rmSync(path);
     else truncateSync(path, ballastBytes);

@@ -8,18 +8,18 @@ import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-brok
 import { lockMemberId } from "./member-id-lock";
 
 /**
- * How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the
- * transfer up.
+ * How long a graceful stop may wait for a new leader, in election timeouts. After that time Raft has aborted
+ * the leadership transfer.
  */
 const TRANSFER_ELECTION_TIMEOUTS = 1;
 
 export interface ConnectDependencies {
   readonly logger: Logger;
-  /** Carries some of the messages without the broker. */
+  /** Provides direct connections between processes, which carry some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
   /**
-   * Called when the broker forbids something that the node needs: the process must exit. It may be called
-   * again before that.
+   * Called when the broker denies a permission that the raft-node needs. The process must then exit. The
+   * callback may be called repeatedly until the process has exited.
    */
   readonly denied: (error: BrokerDeniedError) => void;
   /** Returns the node's status, or `undefined` until the node runs. */
@@ -30,7 +30,7 @@ export interface ConnectDependencies {
 
 export interface Connections {
   readonly transport: Transport;
-  /** For fan-outs, snapshots and large responses. */
+  /** A second broker connection for bulk traffic: watch events, snapshots and large responses. */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
 }
@@ -41,9 +41,10 @@ export function leadershipTransferMs({ electionTimeoutMs }: NodeOptions): number
 }
 
 /**
- * Connects to the broker, and locks the member id against other processes. `stack` owns the connections.
+ * Connects to the broker, and locks the member id against other processes. The connections are closed when
+ * `stack` is disposed of.
  *
- * @throws As `connectToBroker` and `lockMemberId` do.
+ * @throws The errors of `connectToBroker` and `lockMemberId`.
  */
 export async function connectAndLockId(
   options: NodeOptions,
@@ -53,12 +54,12 @@ export async function connectAndLockId(
   const { status, transferLeadership } = dependencies;
   // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have
   // reconnected, and then transfers the leadership, so that the new leader's messages reach them.
-  const leaveGracefully = async (): Promise<void> => {
+  const prepareToLeaveBroker = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
     await pause(options.electionTimeoutMs / 2);
     await transferLeadership();
   };
-  const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveGracefully }));
+  const transport = stack.use(await connect(options, dependencies, { beforeMove: prepareToLeaveBroker }));
   const feedTransport = stack.use(await connect(options, dependencies, { purpose: "feed" }));
   const subjects = new Subjects(options.cluster);
   const lock = await lockMemberId(options.memberId, { transport, subjects });

@@ -12,7 +12,7 @@ export interface BrokerConnectionOptions
   extends
     ConnectRetryOptions,
     Pick<ServiceConnectionOptions, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
-  /** Carries some of the messages without the broker. */
+  /** Provides direct connections between processes, which carry some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }
 
@@ -38,8 +38,8 @@ export function connectToBroker(
 }
 
 /**
- * Tells the other members about corruption that kept this one from starting, so that the leader raises the
- * alarm. Errors are only logged, because this process must end even without a broker.
+ * Notifies the other members of the corruption that kept this member from starting, so that the leader raises
+ * the alarm. Errors are only logged, because this process must exit even without a broker.
  */
 export async function announceCorruption(
   options: NodeOptions,

@@ -15,13 +15,13 @@ import { ThreadStartError } from "../threads/thread-ref";
 const UNUSABLE_PATH_CODES = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
 /**
- * Matches errors that mean a shortage of descriptors, memory or threads. RocksDB and the loader of its
- * library say so only in their messages.
+ * Matches the messages of errors that mean a shortage of file descriptors, memory or threads. RocksDB and the
+ * native library loader provide no error code for these.
  */
 const RESOURCE_SHORTAGE =
   /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
 
-/** Returns the exit code of a member that can't start. It tells whether another start makes sense. */
+/** Returns the exit code for a failed start. The code tells a supervisor whether a restart makes sense. */
 export function startExitCode(error: Error): number {
   if (["listen", "audit-log", "tls-files"].some((code) => hasCode(error, code))) return EXIT.cannotListen;
   if (error instanceof BrokerUnreachableError || error instanceof BrokerRefusedError)
@@ -56,8 +56,8 @@ function hasCode(error: Error, code: string): boolean {
 }
 
 /**
- * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive
- * as copies without their class.
+ * Returns the final log message and the exit code for a fatal error. It doesn't use `instanceof`, because
+ * errors from other threads arrive as copies without their class.
  */
 export function describeFatalError(
   context: string,

@@ -7,7 +7,9 @@ import type { Subjects } from "@quorate/wire";
 /** How long another process may take to answer, in milliseconds. */
 const RESPONSE_TIMEOUT_MS = 1000;
 
-/** Another process runs under this member id. Together they would vote twice. */
+/**
+ * Thrown when another process runs with this member's id. Two such processes could vote twice in one term.
+ */
 export class MemberAlreadyRunningError extends Error {
   override readonly name = "MemberAlreadyRunningError";
   readonly code = "member-claimed";
@@ -21,9 +23,9 @@ export class MemberAlreadyRunningError extends Error {
 }
 
 /**
- * Locks a member id, so that only one process uses it. It asks whether another process answers for the id,
- * and answers for it from then on. The lock of the data directory protects only one host. This lock protects
- * the whole cluster, as far as the brokers are connected.
+ * Ensures that only one process uses a member id. It sends a request on the id's NATS subject to detect
+ * another process, and then answers such requests itself. The data directory's lock protects only one host,
+ * while this lock covers all processes on connected brokers.
  *
  * @throws {MemberAlreadyRunningError} another process answered.
  */

@@ -33,37 +33,44 @@ export interface OpenDataDependencies {
   readonly threadDirectory: string;
   readonly logger: Logger;
   readonly report: (report: LogWriterReport | ApplierReport) => void;
-  /** Called when a thread has died that the node can't do without: the process must exit. */
+  /** Called when the log writer or the applier thread has died. The process must then exit. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
   /**
    * Called once the log was read. From then on `announce` can notify the other members of corruption,
    * although the node isn't up yet.
    */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
-  /** What the threads measure. */
+  /** The metrics that the worker threads record. */
   readonly meters: ThreadMeters;
 }
 
-/** The log and the applied state of a member, each behind its thread. */
+/** A member's opened log and applied state, each accessed through its own worker thread. */
 export interface OpenData extends OpenedState {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
   /** The liveness signals of both threads, by name. */
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
   readonly start: LogStart;
-  /** The newest entry that the log has lost, or that of a recovery which it lacks. */
+  /**
+   * The entry that the log must reach again before the member may serve: the newest entry that the log has
+   * lost, or a recovery's entry that the log lacks.
+   */
   readonly repairUntil: EntryId | undefined;
-  /** Random per start, 32 bits. */
+  /** A random 32-bit number that identifies this start of the process. */
   readonly bootNonce: number;
-  /** Resolves once the incarnation of this start is on disk. Nothing may be sent to other members before. */
+  /**
+   * Persists the incarnation number of this start. Nothing may be sent to other members before the promise
+   * resolves.
+   */
   begin(): Promise<void>;
 }
 
 /**
- * Opens the log, then the state, and compares them. `stack` owns the threads.
+ * Opens the log and then the state, and checks that they are consistent. The threads are closed when `stack`
+ * is disposed of.
  *
- * @throws {CorruptStateError} the state can't be opened; the other members have been told.
- * @throws As `decideStart` does.
+ * @throws {CorruptStateError} The state can't be opened. The other members have been notified.
+ * @throws The errors of `decideStart`.
  */
 export async function openData(
   options: NodeOptions,
@@ -71,8 +78,8 @@ export async function openData(
   dependencies: OpenDataDependencies,
 ): Promise<OpenData> {
   const { logger } = dependencies;
-  const begun = Promise.withResolvers<void>();
-  const logWriter = openLog(options, begun, dependencies);
+  const incarnationPersisted = Promise.withResolvers<void>();
+  const logWriter = openLog(options, incarnationPersisted, dependencies);
   stack.defer(() => logWriter.close());
   const logState = await logWriter.started();
   logCorruption(logState, logger);
@@ -106,7 +113,7 @@ export async function openData(
     bootNonce,
     begin: () => {
       logWriter.tell({ kind: "begin", ...decision });
-      return begun.promise;
+      return incarnationPersisted.promise;
     },
   };
 }
@@ -116,20 +123,20 @@ const CLEANUP_REMEDY =
 
 function openLog(
   options: NodeOptions,
-  begun: PromiseWithResolvers<void>,
+  incarnationPersisted: PromiseWithResolvers<void>,
   { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): LogWriterThread {
-  const create = options.initialClusterState === "existing" ? undefined : initialLogContents(options);
+  const newLogContents = options.initialClusterState === "existing" ? undefined : initialLogContents(options);
   return startLogWriter(
     threadDirectory,
     options,
-    { create, meters },
+    { create: newLogContents, meters },
     {
-      begun: begun.resolve,
+      begun: incarnationPersisted.resolve,
       filesChanged: (text) => logger.warn(text, { remedy: CLEANUP_REMEDY }),
       report,
       failed: (error) => {
-        begun.reject(error);
+        incarnationPersisted.reject(error);
         failed("log writer", error);
       },
     },
@@ -148,10 +155,10 @@ function initialLogContents({
   initialCluster,
   dataDir,
 }: NodeOptions): LogBootstrap {
-  const log = join(dataDir, LOG_DIRECTORY);
+  const logDirectory = join(dataDir, LOG_DIRECTORY);
   // An earlier start may have ended while the engine created its first files.
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  if (!existsSync(join(log, "CURRENT"))) rmSync(log, { recursive: true, force: true });
+  if (!existsSync(join(logDirectory, "CURRENT"))) rmSync(logDirectory, { recursive: true, force: true });
   return {
     identity: {
       clusterId,
@@ -165,8 +172,8 @@ function initialLogContents({
 }
 
 /**
- * How long an exit waits for the reader thread's current read. The limit is for a reader that was killed just
- * before, and never ends its read.
+ * How long a process exit waits for the reader thread's current read. The limit is needed if the reader
+ * thread was killed just before, and so never finishes its read.
  */
 const EXIT_WAIT_MS_MAX = 60_000;
 
@@ -180,16 +187,16 @@ function openState(
   stack: AsyncDisposableStack,
   { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
-  const share = new DatabaseReadLock();
+  const readLock = new DatabaseReadLock();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use
   // the database after the applier thread has ended, because native code would crash.
-  const closeShare = (): void => share.close(EXIT_WAIT_MS_MAX);
-  process.on("exit", closeShare);
-  stack.defer(() => void process.off("exit", closeShare));
+  const closeReadLock = (): void => readLock.close(EXIT_WAIT_MS_MAX);
+  process.on("exit", closeReadLock);
+  stack.defer(() => void process.off("exit", closeReadLock));
   const applier = startApplier(
     threadDirectory,
     options,
-    { start, share, meters },
+    { start, share: readLock, meters },
     {
       report: (message) => {
         fallback.onApplierReport(message);
@@ -200,13 +207,13 @@ function openState(
     },
   );
   stack.defer(() => applier.close());
-  const reader = startReader(threadDirectory, options, share, { report, logger });
+  const reader = startReader(threadDirectory, options, readLock, { report, logger });
   stack.defer(() => reader.close());
   const fallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
   return { thread: applier, applier: fallback };
 }
 
-/** Logs corruption that the engine would skip silently. */
+/** Logs corruption in the write-ahead log or the anchor file, which would otherwise be skipped silently. */
 function logCorruption({ corruptWal, anchor }: OpenedLog, logger: Logger): void {
   for (const corruption of corruptWal) {
     if (corruption.kind === "rot")

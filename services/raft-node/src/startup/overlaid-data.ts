@@ -4,8 +4,8 @@ import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Repairs databases over which an earlier copy was copied, and logs the result. Opening a database repairs it
- * too, but silently, and an operator who has copied a backup back must learn which data the member has.
+ * Repairs the databases if an operator has copied an older copy on top of them, and logs the result. Opening
+ * a database would repair it too, but silently, and the operator must learn which data the member has now.
  */
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {

@@ -24,13 +24,13 @@ export async function collectStartAdvice(
     },
   status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
-  const voters = status.members.filter(hasVote).length;
-  const brokers = await countIndependentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
+  const voterCount = status.members.filter(hasVote).length;
+  const brokerCount = await countIndependentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
   const hasWitness = (options.witness ?? status.witness) !== undefined;
   const candidates = [
-    voterCountAdvice(voters, hasWitness),
-    options.autoHeal === true && !hasWitness ? healingAdvice(voters) : undefined,
-    brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
+    voterCountAdvice(voterCount, hasWitness),
+    options.autoHeal === true && !hasWitness ? healingAdvice(voterCount) : undefined,
+    brokerCount === undefined ? undefined : brokerCountAdvice(voterCount, brokerCount),
     ...diskAdvice(options, status.dbSizeBytes),
   ];
   return candidates.filter((advice) => advice !== undefined);
@@ -40,10 +40,10 @@ export async function collectStartAdvice(
  * Warns that `--auto-heal` can't work with one or two voters. A member that joins knows no voters yet, and
  * gets no warning.
  */
-function healingAdvice(voters: number): Advice | undefined {
-  if (voters === 0 || voters > 2) return undefined;
+function healingAdvice(voterCount: number): Advice | undefined {
+  if (voterCount === 0 || voterCount > 2) return undefined;
   return {
-    text: `--auto-heal can't replace a lost disk in a cluster of ${voters === 1 ? "one" : "two"}: the others would be no majority`,
+    text: `--auto-heal can't replace a lost disk in a cluster of ${voterCount === 1 ? "one" : "two"}: the others would be no majority`,
     remedy: "Run three members, and keep backups.",
   };
 }
@@ -54,12 +54,12 @@ function diskAdvice(
 ): readonly (Advice | undefined)[] {
   try {
     const fileSystem = inspectFileSystem(dataDir);
-    const kind = fileSystemAdvice(fileSystem.kind);
+    const fileSystemWarning = fileSystemAdvice(fileSystem.kind);
     return [
-      kind && { ...kind, text: `the data directory (${dataDir}, ${fileSystem.kind}) ${kind.text}` },
+      fileSystemWarning && { ...fileSystemWarning, text: `the data directory (${dataDir}, ${fileSystem.kind}) ${fileSystemWarning.text}` },
       freeSpaceAdvice(fileSystem, quotaBytes, usedBytes),
     ];
   } catch {
-    return []; // the platform does not provide this
+    return []; // this platform provides no information about the file system
   }
 }

@@ -19,7 +19,7 @@ import type { InitialAnchor } from "../messages/log-writer-messages";
 import { type AnchorLookup, lastLogPosition } from "../log/log-end";
 import { OnlyCopyError } from "../disk/corruption";
 
-/** What a start has read from the log, the anchor and the applied state. */
+/** The data that a starting member has read from its log, its anchor file and its applied state. */
 export interface StoredState {
   readonly start: LogStart;
   readonly anchor: AnchorLookup;
@@ -30,8 +30,8 @@ export interface StoredState {
 
 export interface StartDecision {
   /**
-   * Higher than any number that other members have seen of this one, even if its log has lost the newest
-   * writes.
+   * The number of this start. It is higher than any incarnation that other members have seen from this
+   * member, even if the log has lost its newest writes.
    */
   readonly incarnation: number;
   /** The newest known term and vote. */
@@ -41,10 +41,10 @@ export interface StartDecision {
 }
 
 /**
- * Compares a log with its anchor and its applied state. Decides how the member may start: normally, in repair
- * mode, or not at all.
+ * Compares the log with the applied state and with the anchor file, which separately records the term, the
+ * vote and the end of the log. Decides how the member may start: normally, in repair mode, or not at all.
  *
- * Log entries are compared by term first, because a newer leader may have replaced the end of the log by
+ * Log entries are compared by term first, because a newer leader may have replaced the end of the log with
  * fewer entries.
  *
  * @param dataDir The data directory, for error texts.
@@ -54,20 +54,20 @@ export interface StartDecision {
  */
 export function decideStart(dataDir: string, stored: StoredState): StartDecision {
   const { start, anchor, position, membership } = stored;
-  const { record } = anchor;
-  if (record === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.corruptSlots);
-  if (record !== undefined) expectSameMember(dataDir, start, record);
-  if (record !== undefined) expectSameHistory(dataDir, start, record, anchor.inLog);
+  const { record: anchorRecord } = anchor;
+  if (anchorRecord === undefined && start.anchored) throw missingAnchorError(dataDir, anchor.corruptSlots);
+  if (anchorRecord !== undefined) expectSameMember(dataDir, start, anchorRecord);
+  if (anchorRecord !== undefined) expectSameHistory(dataDir, start, anchorRecord, anchor.inLog);
 
-  const hardState = newerHardState(dataDir, start.hardState, record);
-  const repairTarget = findLostEntry(start, record, position);
-  const voters = membership.isBootstrapped ? membership.configuration : start.configuration;
-  if (isOnlyVoter(voters, start.identity.memberId)) {
+  const hardState = newerHardState(dataDir, start.hardState, anchorRecord);
+  const repairTarget = findLostEntry(start, anchorRecord, position);
+  const configuration = membership.isBootstrapped ? membership.configuration : start.configuration;
+  if (isOnlyVoter(configuration, start.identity.memberId)) {
     if (repairTarget !== undefined) throw lostEntriesError(dataDir, start, repairTarget.at);
     if (position.index < start.compacted.index) throw lostStateError(dataDir, start, position);
   }
   return {
-    incarnation: Math.max(start.incarnation, (record?.incarnation ?? 0) + 1),
+    incarnation: Math.max(start.incarnation, (anchorRecord?.incarnation ?? 0) + 1),
     hardState,
     repairTarget,
   };
@@ -76,22 +76,22 @@ export function decideStart(dataDir: string, stored: StoredState): StartDecision
 /** Returns the newest entry that must have been in the log, if the log ends before it. */
 function findLostEntry(
   start: LogStart,
-  record: AnchorRecord | undefined,
+  anchorRecord: AnchorRecord | undefined,
   position: AppliedPosition,
 ): InitialAnchor["repairTarget"] {
-  const { at: last } = lastLogPosition(start);
+  const { at: lastEntry } = lastLogPosition(start);
   const knownEntries: NonNullable<InitialAnchor["repairTarget"]>[] = [];
-  if (record !== undefined) {
-    knownEntries.push({ at: record.last, chain: record.chain });
-    // The write that stored this term is lost, and so is everything after it. That can only be entries of
-    // this term.
-    if (record.term > start.hardState.term)
-      knownEntries.push({ at: { term: record.term, index: 0 as LogIndex }, chain: undefined });
+  if (anchorRecord !== undefined) {
+    knownEntries.push({ at: anchorRecord.last, chain: anchorRecord.chain });
+    // The anchor file has a later term than the log. So the log has lost the write that stored this term, and
+    // all later writes. Any entries among those belong to this term.
+    if (anchorRecord.term > start.hardState.term)
+      knownEntries.push({ at: { term: anchorRecord.term, index: 0 as LogIndex }, chain: undefined });
   }
   const applied = { term: position.term, index: position.index } as EntryId;
-  if (lacks(start, applied)) knownEntries.push({ at: repairTargetFor(applied, last), chain: undefined });
+  if (logLacksEntry(start, applied)) knownEntries.push({ at: repairTargetFor(applied, lastEntry), chain: undefined });
   return knownEntries
-    .filter(({ at }) => !isAtLeastAsUpToDate(last, at))
+    .filter(({ at }) => !isAtLeastAsUpToDate(lastEntry, at))
     .reduce<InitialAnchor["repairTarget"]>(
       (furthest, entry) =>
         furthest === undefined || !isAtLeastAsUpToDate(furthest.at, entry.at) ? entry : furthest,
@@ -99,12 +99,15 @@ function findLostEntry(
     );
 }
 
-/** Whether `applied` is missing in the log. It was committed, so only a loss explains that. */
-function lacks(start: LogStart, { term, index }: EntryId): boolean {
+/**
+ * Whether the log lacks the given applied entry. That entry was committed, so only data loss can explain its
+ * absence.
+ */
+function logLacksEntry(start: LogStart, { term, index }: EntryId): boolean {
   const { compacted, termRuns } = start;
   if (index < compacted.index) return false; // the state lags behind the log
-  const run = termRuns.findLast((first) => first.index <= index) ?? compacted;
-  return index > lastLogPosition(start).at.index || run.term !== term;
+  const termRun = termRuns.findLast((first) => first.index <= index) ?? compacted;
+  return index > lastLogPosition(start).at.index || termRun.term !== term;
 }
 
 /**
@@ -117,42 +120,42 @@ function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
   return isAtLeastAsUpToDate(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
 }
 
-function newerHardState(dataDir: string, log: HardState, record: AnchorRecord | undefined): HardState {
-  if (record === undefined || record.term < log.term) return log;
-  if (record.term > log.term) return { term: record.term, vote: record.vote, commit: log.commit };
-  if (record.vote !== undefined && log.vote !== undefined && record.vote !== log.vote) {
+function newerHardState(dataDir: string, logHardState: HardState, anchorRecord: AnchorRecord | undefined): HardState {
+  if (anchorRecord === undefined || anchorRecord.term < logHardState.term) return logHardState;
+  if (anchorRecord.term > logHardState.term) return { term: anchorRecord.term, vote: anchorRecord.vote, commit: logHardState.commit };
+  if (anchorRecord.vote !== undefined && logHardState.vote !== undefined && anchorRecord.vote !== logHardState.vote) {
     throw corruptionError(
       dataDir,
-      `its log and its anchor hold different votes for term ${log.term}: ${hexId(log.vote)} and ${hexId(record.vote)}`,
+      `its log and its anchor hold different votes for term ${logHardState.term}: ${hexId(logHardState.vote)} and ${hexId(anchorRecord.vote)}`,
     );
   }
-  return { ...log, vote: log.vote ?? record.vote };
+  return { ...logHardState, vote: logHardState.vote ?? anchorRecord.vote };
 }
 
-function expectSameMember(dataDir: string, { identity }: LogStart, record: AnchorRecord): void {
-  if (record.clusterId === identity.clusterId && record.memberId === identity.memberId) return;
+function expectSameMember(dataDir: string, { identity }: LogStart, anchorRecord: AnchorRecord): void {
+  if (anchorRecord.clusterId === identity.clusterId && anchorRecord.memberId === identity.memberId) return;
   throw new StorageIdentityError(
     `Cannot start from ${dataDir}: its log belongs to member ${hexId(identity.memberId)} of cluster ` +
-      `${hexId(identity.clusterId)}, and its anchor to member ${hexId(record.memberId)} of cluster ${hexId(record.clusterId)}. ` +
+      `${hexId(identity.clusterId)}, and its anchor to member ${hexId(anchorRecord.memberId)} of cluster ${hexId(anchorRecord.clusterId)}. ` +
       "The directory holds files of two members: restore the files that belong together",
   );
 }
 
 /**
- * Checks that log and anchor tell the same history. A log that is only too short can be repaired. So can a
- * log that has lost the replacement of its last entries: it then ends in an older term than the anchor's
- * entry. Any other difference can't be repaired.
+ * Checks that the log and the anchor file describe the same history. Two differences can be repaired: a log
+ * that is merely too short, and a log that has lost the write that replaced its last entries. In the second
+ * case the log ends in an older term than the anchor file's entry. Any other difference is fatal.
  */
 function expectSameHistory(
   dataDir: string,
   start: LogStart,
   { last, chain }: AnchorRecord,
-  inLog: LogPosition | undefined,
+  anchoredEntryInLog: LogPosition | undefined,
 ): void {
-  if (inLog === undefined || chain === undefined) return;
-  const isReplaced = inLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
-  const isRolledBack = inLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
-  const isSame = inLog.at.term === last.term && chain === inLog.chain;
+  if (anchoredEntryInLog === undefined || chain === undefined) return;
+  const isReplaced = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
+  const isRolledBack = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
+  const isSame = anchoredEntryInLog.at.term === last.term && chain === anchoredEntryInLog.chain;
   if (isSame || isReplaced || isRolledBack) return;
   throw corruptionError(dataDir, `entry ${last.index} of its log differs from the one that the anchor names`);
 }

@@ -9,12 +9,15 @@ import { bootId } from "../disk/boot-id";
 /** The stop marker. It is written when a member has stopped gracefully, and removed by its next start. */
 const STOP_FILE = "stopped.json";
 
-/** `at`: milliseconds since the boot, by a clock that never goes back. */
+/**
+ * The format of the stop marker file. `boot` is the machine's boot id, and `at` is the stop time in monotonic
+ * milliseconds since that boot.
+ */
 const STOP_JSON = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
 
 /**
- * Records that this member gets no messages from a leader from now on. Errors are ignored: without the
- * marker, the member only starts a little later.
+ * Writes the stop marker file, which records when this member stopped hearing from a leader. Errors are
+ * ignored: without the marker, the next start only takes a little longer.
  */
 export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
@@ -33,7 +36,8 @@ export async function writeStopMarker(directory: string): Promise<void> {
 export function takeDowntimeMs(directory: string): number {
   const path = join(directory, STOP_FILE);
   const marker = tryReadJsonFile(path, STOP_JSON);
-  // If the file can't be removed, the next start would believe it. So this start fails.
+  // If the marker can't be removed, a later start would wrongly rely on it. So an error here fails this
+  // start.
   rmSync(path, { force: true });
   return marker !== undefined && marker.boot === bootId() ? Math.max(0, sinceBootMs() - marker.at) : 0;
 }

@@ -16,7 +16,10 @@ export async function readIdentityFromDatabases(
   return { identity, members: membership.members, configuration: membership.configuration };
 }
 
-/** Opens the state of a stopped member, and closes it again. `compacted`: see {@link openAppliedState}. */
+/**
+ * Reads the applied position, membership and auth state of a stopped member. For `compacted`, see
+ * {@link openAppliedState}.
+ */
 export async function inspectState(
   dataDir: string,
   compacted: LogIndex,

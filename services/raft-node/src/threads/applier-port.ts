@@ -18,25 +18,28 @@ type PackedReport =
   | Exclude<ApplierReport, { kind: "lease-list" }>
   | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
 
-/** The type tags of the records. The tag is the first number of a record. */
-const APPLY = 0;
-const READ = 1;
-const APPLIED = 2;
-const RESPONSES = 3;
-const READ_RESPONSE = 4;
-const FEED = 5;
 /**
- * Larger responses and events move to the other thread with their buffers, which costs less than copying
- * them.
+ * The type tags of the messages that are encoded in shared memory. The tag is the first number of a message's
+ * record.
+ */
+const TAG_APPLY = 0;
+const TAG_READ = 1;
+const TAG_APPLIED = 2;
+const TAG_RESPONSES = 3;
+const TAG_READ_RESPONSE = 4;
+const TAG_FEED = 5;
+/**
+ * The maximum size of a response or event batch that is copied into shared memory. For larger ones,
+ * transferring the buffer to the other thread is cheaper.
  */
 const COPIED_BYTES_MAX = 16 * 1024;
-const EMPTY: readonly never[] = [];
+const EMPTY_LIST: readonly never[] = [];
 
 const MESSAGE_CODEC: ChannelCodec<ApplierMessage> = {
   write(message, record) {
     if (message.kind === "apply") writeApply(message, record);
     else if (message.kind === "read") {
-      record.number(READ);
+      record.number(TAG_READ);
       record.number(message.id);
       record.number(message.minIndex);
       record.number(message.raftTerm);
@@ -45,7 +48,7 @@ const MESSAGE_CODEC: ChannelCodec<ApplierMessage> = {
     return true;
   },
   read: (record) =>
-    record.number() === APPLY
+    record.number() === TAG_APPLY
       ? readApply(record)
       : {
           kind: "read",
@@ -58,7 +61,7 @@ const MESSAGE_CODEC: ChannelCodec<ApplierMessage> = {
     switch (message.kind) {
       case "memory":
         return { value: message, transfer: [message.memory] };
-      case "history": // the request has a buffer of its own
+      case "history": // no copy needed: the request's buffer holds nothing else
         return { value: message, transfer: [message.request.buffer as ArrayBuffer] };
       case "snapshot-write":
         return { value: message, transfer: [message.chunk.buffer as ArrayBuffer] };
@@ -86,11 +89,11 @@ const REPORT_CODEC: ChannelCodec<ApplierReport> = {
   },
   read(record) {
     switch (record.number()) {
-      case APPLIED:
+      case TAG_APPLIED:
         return readApplied(record);
-      case RESPONSES:
+      case TAG_RESPONSES:
         return readResponses(record);
-      case READ_RESPONSE:
+      case TAG_READ_RESPONSE:
         return { kind: "read-answer", id: record.number(), index: record.number(), bytes: record.bytes() };
       default:
         return readFeed(record);
@@ -105,17 +108,17 @@ const REPORT_CODEC: ChannelCodec<ApplierReport> = {
 
 export const APPLIER_CODECS = { messages: MESSAGE_CODEC, reports: REPORT_CODEC };
 
-/** The reader gets only reads, and sends only their responses. */
+/** The reader thread uses the applier's codecs. It receives only reads, and sends only their responses. */
 export const READER_CODECS = APPLIER_CODECS as {
   readonly messages: ChannelCodec<ReaderMessage>;
   readonly reports: ChannelCodec<ReaderReport>;
 };
 
-function writeApply({ raftTerm, awaited: responded, entries }: ApplyMessage, record: RecordWriter): void {
-  record.number(APPLY);
+function writeApply({ raftTerm, awaited: awaitedResponses, entries }: ApplyMessage, record: RecordWriter): void {
+  record.number(TAG_APPLY);
   record.number(raftTerm);
-  record.number(responded.length);
-  for (const { index, answerAs, leavesUnread } of responded) {
+  record.number(awaitedResponses.length);
+  for (const { index, answerAs, leavesUnread } of awaitedResponses) {
     record.number(index);
     record.id(answerAs);
     record.number(leavesUnread === true ? 1 : 0);
@@ -125,26 +128,26 @@ function writeApply({ raftTerm, awaited: responded, entries }: ApplyMessage, rec
 
 function readApply(record: RecordReader): ApplyMessage {
   const raftTerm = record.number() as Term;
-  const responded: PendingResponse[] = [];
-  for (let left = record.number(); left > 0; left -= 1)
-    responded.push({
+  const awaitedResponses: PendingResponse[] = [];
+  for (let remaining = record.number(); remaining > 0; remaining -= 1)
+    awaitedResponses.push({
       index: record.number() as LogIndex,
       answerAs: record.id() as MemberId | undefined,
       leavesUnread: record.number() === 1 || undefined,
     });
-  return { kind: "apply", raftTerm, entries: readEntries(record), awaited: responded };
+  return { kind: "apply", raftTerm, entries: readEntries(record), awaited: awaitedResponses };
 }
 
 /**
- * Writes an "applied" report as a record. Returns false, so that it is cloned instead, if it has leases,
- * alarms, members or quotas that are being counted.
+ * Encodes an "applied" report into shared memory. Returns false for the rare reports that have leases,
+ * alarms, a membership change or a quota count in progress. Those are sent by structured clone instead.
  */
 function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
     return false;
   if (condition.isCountingQuotas === true) return false;
-  record.number(APPLIED);
+  record.number(TAG_APPLIED);
   record.number(effectHashes.length);
   for (const hash of effectHashes) record.number(hash);
   record.number(position.index);
@@ -163,7 +166,7 @@ function writeApplied(report: Report<"applied">, record: RecordWriter): boolean 
 
 function readApplied(record: RecordReader): ApplierReport {
   const effectHashes: number[] = [];
-  for (let left = record.number(); left > 0; left -= 1) effectHashes.push(record.number());
+  for (let remaining = record.number(); remaining > 0; remaining -= 1) effectHashes.push(record.number());
   return {
     kind: "applied",
     position: {
@@ -176,24 +179,24 @@ function readApplied(record: RecordReader): ApplierReport {
     databaseBytes: record.number(),
     condition: {
       storedBytes: record.number(),
-      alarms: EMPTY,
+      alarms: EMPTY_LIST,
       isAuthEnabled: record.number() === 1,
       authVersion: record.number(),
-      ...optionalRelief(record.number() as Revision),
+      ...toReliefRevisionField(record.number() as Revision),
     },
-    leases: EMPTY,
+    leases: EMPTY_LIST,
     effectHashes,
     isSyncing: record.number() === 1,
   };
 }
 
-function optionalRelief(reliefRevision: Revision): { readonly reliefRevision: Revision } | undefined {
+function toReliefRevisionField(reliefRevision: Revision): { readonly reliefRevision: Revision } | undefined {
   return reliefRevision === 0 ? undefined : { reliefRevision };
 }
 
 function writeResponses(responses: readonly EntryResponse[], record: RecordWriter): boolean {
   for (const { bytes } of responses) if (bytes.length > COPIED_BYTES_MAX) return false;
-  record.number(RESPONSES);
+  record.number(TAG_RESPONSES);
   record.number(responses.length);
   for (const { index, term, bytes } of responses) {
     record.number(index);
@@ -205,7 +208,7 @@ function writeResponses(responses: readonly EntryResponse[], record: RecordWrite
 
 function readResponses(record: RecordReader): ApplierReport {
   const responses: EntryResponse[] = [];
-  for (let left = record.number(); left > 0; left -= 1)
+  for (let remaining = record.number(); remaining > 0; remaining -= 1)
     responses.push({
       index: record.number() as LogIndex,
       term: record.number() as Term,
@@ -216,7 +219,7 @@ function readResponses(record: RecordReader): ApplierReport {
 
 function writeReadResponse({ id, index, bytes }: Report<"read-answer">, record: RecordWriter): boolean {
   if (bytes.length > COPIED_BYTES_MAX) return false;
-  record.number(READ_RESPONSE);
+  record.number(TAG_READ_RESPONSE);
   record.number(id);
   record.number(index);
   record.bytes(bytes);
@@ -225,7 +228,7 @@ function writeReadResponse({ id, index, bytes }: Report<"read-answer">, record: 
 
 function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, record: RecordWriter): boolean {
   if ((batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
-  record.number(FEED);
+  record.number(TAG_FEED);
   record.number(span.prevRevision);
   record.number(span.revision);
   record.number(span.compactRevision);
@@ -243,10 +246,10 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
 }
 
 /**
- * The memory for feed batches. Nothing else is stored here, so that the events in a fan-out's window keep no
- * responses in memory.
+ * An arena that is used only for batches of watch events. A fan-out retains recent events, and would keep any
+ * responses in the same arena chunk from being garbage collected.
  */
-const eventMemory = new ByteArena();
+const watchEventArena = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {
   const span = {
@@ -258,22 +261,22 @@ function readFeed(record: RecordReader): ApplierReport {
   };
   const withoutPrevious = record.number() === 1;
   let traces: Map<number, string> | undefined;
-  for (let left = record.number(); left > 0; left -= 1)
+  for (let remaining = record.number(); remaining > 0; remaining -= 1)
     (traces ??= new Map()).set(record.number(), decodeUtf8(record.bytes()));
-  const batch = record.number() === 1 ? record.bytes(eventMemory) : undefined;
+  const batch = record.number() === 1 ? record.bytes(watchEventArena) : undefined;
   return { kind: "feed", span, batch, withoutPrevious, ...(traces !== undefined && { traces }) };
 }
 
 /**
- * Prepares a report for `postMessage`. Responses are transferred to the other thread. They get buffers of
- * their own, because a view into a larger buffer would copy all of it.
+ * Prepares a report for `postMessage`. Each response gets a buffer of its own, which is transferred to the
+ * other thread. Posting a view into a larger buffer would copy that whole buffer.
  */
 function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
     case "answers": {
       const responses = report.responses.map((response) => ({
         ...response,
-        bytes: ownBuffer(response.bytes),
+        bytes: toExactSizeBuffer(response.bytes),
       }));
       return {
         value: { kind: "answers", responses },
@@ -286,32 +289,32 @@ function packReport(report: ApplierReport): Packed {
       return { value: { kind: "lease-list", term: report.term, packed }, transfer };
     }
     case "lease-keys": {
-      const bytes = ownBuffer(report.keys.bytes);
+      const bytes = toExactSizeBuffer(report.keys.bytes);
       return { value: { ...report, keys: { ...report.keys, bytes } }, transfer: [bytes.buffer] };
     }
     case "answer-parts": {
-      const parts = report.parts.map(ownBuffer);
+      const parts = report.parts.map(toExactSizeBuffer);
       return { value: { ...report, parts }, transfer: parts.map(({ buffer }) => buffer) };
     }
     case "read-answer":
       return { value: report, transfer: [report.bytes.buffer as ArrayBuffer] };
     case "history-answer":
     case "maintenance-answer": {
-      const bytes = ownBuffer(report.bytes);
+      const bytes = toExactSizeBuffer(report.bytes);
       return { value: { kind: report.kind, id: report.id, bytes }, transfer: [bytes.buffer] };
     }
     case "feed": {
       if (report.batch === undefined) return { value: report, transfer: [] };
-      const batch = ownBuffer(report.batch);
+      const batch = toExactSizeBuffer(report.batch);
       return { value: { ...report, batch }, transfer: [batch.buffer] };
     }
-    default: // a chunk is copied too, because its view keeps it for a repeated request
+    default: // a snapshot chunk is copied, because the snapshot view keeps it in case it is requested again
       return { value: report, transfer: [] };
   }
 }
 
 /** Returns the bytes in a buffer of exactly their size. Copies them only if needed. */
-function ownBuffer(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+function toExactSizeBuffer(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   const { buffer } = bytes;
   if (buffer instanceof ArrayBuffer && buffer.byteLength === bytes.byteLength) {
     return bytes as Uint8Array<ArrayBuffer>;

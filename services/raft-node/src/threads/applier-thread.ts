@@ -20,8 +20,8 @@ export interface ApplierThreadData {
   /** The member's data directory. */
   readonly directory: string;
   /**
-   * The index before the beginning of the log. It decides whether a snapshot that was being installed is the
-   * state.
+   * The last index that was compacted out of the log. If a snapshot installation was interrupted, this index
+   * decides whether that snapshot becomes the state.
    */
   readonly compacted: LogIndex;
   /** The last index of the log. */
@@ -30,31 +30,33 @@ export interface ApplierThreadData {
   readonly cache: CacheBudget;
   /** Memory counts as full if the heap's headroom is below this many bytes. */
   readonly headroomBytesMin: number;
-  /** The memory through which the reader thread gets access to the state. */
+  /**
+   * The shared memory of the `DatabaseReadLock`, through which the reader thread gets access to the state.
+   */
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
   readonly meters: SharedArrayBuffer;
   readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & ChunkOptions;
 }
 
-void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) => {
+void runThread(APPLIER_CODECS, async (data: ApplierThreadData, mainThread, gcScheduler) => {
   const reports: ActorRef<ApplierReport> = {
-    tell: (report) => owner.tellAll(report.kind === "together" ? report.reports : [report]),
+    tell: (report) => mainThread.tellAll(report.kind === "together" ? report.reports : [report]),
   };
-  const { directory, compacted, logEnd, options, share: memory } = data;
-  const share = new DatabaseReadLock(memory);
+  const { directory, compacted, logEnd, options, share: readLockMemory } = data;
+  const readLock = new DatabaseReadLock(readLockMemory);
   // Ends the access of the reader thread before this thread ends, also after an error.
-  process.on("exit", () => share.close());
+  process.on("exit", () => readLock.close());
   const state = await openAppliedState(directory, compacted, {
-    readLock: share,
+    readLock,
     ...data.memory,
   });
-  const background = new BackgroundPace(options.background, {
+  const backgroundPace = new BackgroundPace(options.background, {
     clock: systemClock,
     scheduler: systemScheduler,
-    isMemoryFull: () => keeper !== undefined && keeper.headroomBytes < data.headroomBytesMin,
+    isMemoryFull: () => gcScheduler !== undefined && gcScheduler.headroomBytes < data.headroomBytesMin,
   });
-  const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background });
+  const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background: backgroundPace });
   const actor = new ApplierActor(
     { ...options, mayHaveAppliedUpTo: mayHaveAppliedUpTo(directory, logEnd) },
     {
@@ -64,10 +66,10 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
       crashDetector: new FileApplyCrashDetector(directory, state.stateMachine.position.index),
       reports,
       clock: systemClock,
-      background,
+      background: backgroundPace,
       meters: new ThreadMeters(data.meters),
-      written: () => keeper?.check(),
-      cacheHeadroom: keeper && { ...data.cache, headroomBytes: () => keeper.headroomBytes },
+      written: () => gcScheduler?.check(),
+      cacheHeadroom: gcScheduler && { ...data.cache, headroomBytes: () => gcScheduler.headroomBytes },
     },
   );
   return {

@@ -7,7 +7,10 @@ import type { ChannelCodec } from "./thread-channel";
 import { readEntries, writeEntries } from "./packing";
 import type { RecordReader } from "./records";
 
-/** The contents of the log when it was opened. Nothing is written before a `begin`. */
+/**
+ * The contents of the log when it was opened. The log writer writes nothing until it receives the "begin"
+ * message.
+ */
 export interface OpenedLog {
   readonly start: LogStart;
   readonly anchor: AnchorLookup;
@@ -15,10 +18,11 @@ export interface OpenedLog {
 }
 
 /**
- * The codec for messages to the log writer. Writes are records, except the rare one that restarts the log.
+ * The codec for messages to the log writer. Log writes are encoded in shared memory, except for the rare
+ * write that restarts the log after a snapshot.
  */
 const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
-  isBorrowed: true, // a turn of the log writer ends with the sync
+  isBorrowed: true, // the log writer syncs at the end of its turn, and needs the bytes no longer
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
     const { truncateFrom, hardState, entries } = message.write;
@@ -46,23 +50,23 @@ const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
   unpack: (message) => message,
 };
 
-const PERSISTED = 0;
-const FETCHED = 1;
+const TAG_PERSISTED = 0;
+const TAG_FETCHED = 1;
 
 const REPORT_CODEC: ChannelCodec<LogWriterReport | LogWriterBegun> = {
   write(report, record) {
     if (report.kind === "persisted") {
-      record.number(PERSISTED);
+      record.number(TAG_PERSISTED);
       record.number(report.id);
     } else if (report.kind === "fetched") {
-      record.number(FETCHED);
+      record.number(TAG_FETCHED);
       record.number(report.from);
       writeEntries(report.entries, record);
     } else return false;
     return true;
   },
   read: (record) =>
-    record.number() === PERSISTED
+    record.number() === TAG_PERSISTED
       ? { kind: "persisted", id: record.number() }
       : { kind: "fetched", from: record.number() as LogIndex, entries: readEntries(record) },
   pack: (report) => ({ value: report, transfer: [] }),

@@ -20,7 +20,7 @@ import { runThread } from "./thread-main";
 
 /** The start data of the log writer thread. */
 export interface LogWriterThreadData {
-  /** The member's data directory. Its log is in `raft/`, and the anchor beside it. */
+  /** The member's data directory. It contains the log in `raft/`, and the anchor file. */
   readonly directory: string;
   /** Set if the member is new. The log is then created with these values, and must not exist yet. */
   readonly create: { readonly identity: LogIdentity; readonly configuration: Configuration } | undefined;
@@ -32,27 +32,27 @@ export interface LogWriterThreadData {
 }
 
 void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => {
-  const { directory: dataDir, create, options, expected, meters, memory } = data;
+  const { directory: dataDir, create: newLogContents, options, expected: expectedIdentity, meters, memory } = data;
   const directory = join(dataDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const corruptWal = existsSync(directory) ? checkWal(directory) : [];
   const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
-  const storage = await (create === undefined
-    ? RocksLogStorage.open({ directory, ...memory }, expected).catch((error: unknown) => {
-        // The anchor shows that a member ran here. A young log has all its rows in one file, and is empty
-        // without that.
+  const storage = await (newLogContents === undefined
+    ? RocksLogStorage.open({ directory, ...memory }, expectedIdentity).catch((error: unknown) => {
+        // The anchor file shows that a member has run here, so an empty log means lost data. A new log has
+        // all its rows in one file, and looks empty if that file is lost.
         if (error instanceof EmptyLogError && anchor.recordAtOpen !== undefined)
           throw new StorageCorruptionError(error.message);
         throw error;
       })
-    : RocksLogStorage.create({ directory, ...memory }, create).catch((error: unknown) => {
-        // An earlier first start has created the log, but ended before the member had begun.
+    : RocksLogStorage.create({ directory, ...memory }, newLogContents).catch((error: unknown) => {
+        // An earlier attempt at the first start created the log, but ended before the member ran.
         if (error instanceof StorageIdentityError)
-          return RocksLogStorage.open({ directory, ...memory }, expected);
+          return RocksLogStorage.open({ directory, ...memory }, expectedIdentity);
         throw error;
       }));
   const anchorWriter = new AnchorWriter(options, { anchor, storage, clock: systemClock });
-  const opened: OpenedLog = { start: storage.start, anchor: lookUpAnchor(anchor, storage), corruptWal };
+  const openedLog: OpenedLog = { start: storage.start, anchor: lookUpAnchor(anchor, storage), corruptWal };
   return {
     actor: new LogWriterActor(options, {
       storage,
@@ -61,7 +61,7 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
       clock: systemClock,
       meters: new ThreadMeters(meters),
     }),
-    started: { ...opened },
+    started: { ...openedLog },
     close: async () => {
       anchorWriter[Symbol.dispose]();
       await storage[Symbol.asyncDispose]();

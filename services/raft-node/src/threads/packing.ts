@@ -4,16 +4,16 @@ import type { RecordReader, RecordWriter } from "./records";
 
 const ENTRY_TYPES: readonly EntryType[] = ["command", "empty", "configuration"];
 /**
- * The numbers that each entry takes in a record: its term, type, chain hash and length, and the padding after
- * its data.
+ * The number of 8-byte slots that each log entry needs in addition to its data: for its term, type, chain
+ * hash and length, and for the padding after the data.
  */
-const ENTRY_NUMBERS = 5;
+const SLOTS_PER_ENTRY = 5;
 
 /** @param entries Consecutive entries. */
 export function writeEntries(entries: readonly Entry[], record: RecordWriter): void {
   let bytes = 0;
   for (const { data } of entries) bytes += data.length;
-  record.reserve(2 + ENTRY_NUMBERS * entries.length, bytes);
+  record.reserve(2 + SLOTS_PER_ENTRY * entries.length, bytes);
   record.number(entries.length);
   record.number(entries[0]?.index ?? 0);
   for (const { term, type, chain, data } of entries) {
@@ -26,11 +26,11 @@ export function writeEntries(entries: readonly Entry[], record: RecordWriter): v
 
 export function readEntries(record: RecordReader): Entry[] {
   const count = record.number();
-  const first = record.number();
+  const firstIndex = record.number();
   const entries: Entry[] = [];
   for (let offset = 0; offset < count; offset += 1) {
     entries.push({
-      index: (first + offset) as LogIndex,
+      index: (firstIndex + offset) as LogIndex,
       term: record.number() as Term,
       type: ENTRY_TYPES[record.number()]!,
       chain: record.number(),
@@ -41,8 +41,8 @@ export function readEntries(record: RecordReader): Entry[] {
 }
 
 /**
- * Leases as flat arrays that move between threads. Otherwise hundreds of thousands of objects would be copied
- * one by one.
+ * Leases packed into typed arrays, which can be transferred between threads. Otherwise hundreds of thousands
+ * of objects would be cloned one by one.
  */
 export interface PackedLeases {
   readonly ids: BigInt64Array<ArrayBuffer>;

@@ -7,14 +7,14 @@ import { runThread } from "./thread-main";
 
 /** The start data of the reader thread. */
 export interface ReaderThreadData {
-  /** The memory through which the applier gives access to its state. */
+  /** The shared memory of the `DatabaseReadLock`, through which the applier gives access to its state. */
   readonly share: SharedArrayBuffer;
   readonly options: ReaderOptions;
 }
 
-void runThread(READER_CODECS, ({ share, options }: ReaderThreadData, reports) => {
-  loadEngine(); // now, because an upgrade may replace the installed files before the first read
-  const store = new SharedStoreReader<StateColumn>(new DatabaseReadLock(share));
+void runThread(READER_CODECS, ({ share: readLockMemory, options }: ReaderThreadData, reports) => {
+  loadEngine(); // now, because an upgrade may replace the engine's files before the first read
+  const store = new SharedStoreReader<StateColumn>(new DatabaseReadLock(readLockMemory));
   const actor = new ReaderActor(options, {
     read: (work) => store.read(work),
     reports,

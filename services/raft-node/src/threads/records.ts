@@ -2,7 +2,10 @@ import { ByteArena, invariant } from "@quorate/base";
 
 const NUMBER_BYTES = 8;
 
-/** Memory for records. Each field begins at a multiple of 8 bytes. */
+/**
+ * A buffer for records, which are messages between threads encoded as numbers and bytes. Each field begins at
+ * a multiple of 8 bytes.
+ */
 export class RecordMemory {
   readonly numbers: Float64Array;
   readonly bytes: Uint8Array;
@@ -14,8 +17,8 @@ export class RecordMemory {
 }
 
 /**
- * Writes a message as numbers and bytes. A record begins in shared memory, and moves to a buffer of its own
- * if it doesn't fit there.
+ * Encodes a message between threads as a record of numbers and bytes. The record is written to shared memory,
+ * and is moved to a buffer of its own if it doesn't fit there.
  */
 export class RecordWriter {
   #memory: RecordMemory;
@@ -40,7 +43,7 @@ export class RecordWriter {
   /**
    * Ends the record.
    *
-   * @returns Its own buffer, if it has moved there.
+   * @returns The record's separate buffer, if the record didn't fit into shared memory.
    */
   finish(): ArrayBuffer | undefined {
     const { buffer } = this.#memory;
@@ -73,16 +76,16 @@ export class RecordWriter {
 
   /** Reserves space for several fields at once, so that a large record moves only once. */
   reserve(numbers: number, bytes: number): void {
-    const needed = numbers + Math.ceil(bytes / NUMBER_BYTES);
-    if (this.#position + needed > this.#memory.numbers.length) this.#moveToOwnBuffer(needed);
+    const neededSlots = numbers + Math.ceil(bytes / NUMBER_BYTES);
+    if (this.#position + neededSlots > this.#memory.numbers.length) this.#moveToOwnBuffer(neededSlots);
   }
 
-  #moveToOwnBuffer(needed: number): void {
-    const written = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#position * NUMBER_BYTES);
+  #moveToOwnBuffer(neededSlots: number): void {
+    const writtenBytes = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#position * NUMBER_BYTES);
     // Unlike a new ArrayBuffer, this memory isn't zeroed first.
-    const moved = Buffer.allocUnsafeSlow(2 * written.length + needed * NUMBER_BYTES);
-    moved.set(written);
-    this.#memory = new RecordMemory(moved.buffer);
+    const newBuffer = Buffer.allocUnsafeSlow(2 * writtenBytes.length + neededSlots * NUMBER_BYTES);
+    newBuffer.set(writtenBytes);
+    this.#memory = new RecordMemory(newBuffer.buffer);
     this.#position -= this.#start;
     this.#start = 0;
   }
@@ -91,7 +94,7 @@ export class RecordWriter {
 /** Reads the fields of a record, in the order in which they were written. */
 export class RecordReader {
   readonly #arena: ByteArena | undefined;
-  /** The position of the next field, counted in numbers. */
+  /** The position of the next field, in 8-byte slots. */
   position = 0;
 
   constructor(private readonly memory: RecordMemory) {
@@ -99,8 +102,8 @@ export class RecordReader {
   }
 
   /**
-   * Reads a number. An integer is returned as a 32-bit integer, because V8 stores a small integer in an
-   * object without an allocation only if it knows that it is one.
+   * Reads a number. A value that fits is converted to a 32-bit integer, because V8 can store it in an object
+   * without an allocation only if V8 knows that it is a small integer.
    */
   number(): number {
     const value = this.memory.numbers[this.position++];
@@ -119,10 +122,10 @@ export class RecordReader {
   }
 
   /**
-   * Returns bytes that never change. Those in shared memory are copied, because the next record overwrites
-   * them.
+   * Reads a byte field, and returns bytes that stay valid. Bytes in shared memory are copied, because a later
+   * record overwrites them.
    *
-   * @param arena Takes the copy, if a cache will keep it.
+   * @param arena The arena for the copy. Pass a separate one if a cache will keep the bytes.
    */
   bytes(arena = this.#arena): Uint8Array {
     const length = this.number();

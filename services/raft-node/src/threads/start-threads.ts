@@ -30,20 +30,20 @@ export const SNAPSHOT_WINDOW_CHUNKS = 8;
  */
 const SNAPSHOT_CHUNK_BYTES = 448 * 1024;
 /**
- * The applied state is synced at least this often. Each sync blocks the applier for as long as the disk
- * takes.
+ * The applied state is synced to disk at the latest after this many entries or bytes. Each sync blocks the
+ * applier until the disk has finished.
  */
 const SYNC_ENTRIES_MAX = 1000;
 const SYNC_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * How far the anchor may lag behind the log. A log that has lost only these entries looks complete, unless
- * the applied state has them.
+ * How far the anchor file, which records the end of the log, may lag behind the log. If the log loses only
+ * entries within this lag, the loss goes unnoticed, unless the applied state includes them.
  */
 const ANCHOR_LAG = { lagMsMax: 100, lagEntriesMax: 1000 };
 /**
- * Limit for the ranges that the applier reads in one turn. This takes some milliseconds. A RangeStream sends
- * the result as one message. Even if its last value has the maximum size, the message stays below the default
- * limit of gRPC clients (4 MiB).
+ * The limits for one slice, the part of a range that the applier reads without interruption, in a few
+ * milliseconds. A RangeStream sends each slice as one message. Even if the slice's last value has the maximum
+ * size, that message stays below the default limit of gRPC clients (4 MiB).
  */
 const SLICE_LIMITS = {
   sliceBytesMax: 2 * 1024 * 1024,
@@ -51,25 +51,29 @@ const SLICE_LIMITS = {
   // Kubernetes lists 500 objects at a time, of 10 to 20 KB each.
   largeSliceBytesMax: 8 * 1024 * 1024,
 };
-/** The reader's heap in MiB. It answers little at a time, and keeps nothing. */
-const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
+/**
+ * The heap limits of the reader thread in MiB. They are small, because that thread serves few reads at a time
+ * and caches nothing.
+ */
+const READER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 /**
- * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation
- * gets more than the whole process may take. `startGcScheduler` keeps it small.
+ * Returns the heap limits of a thread. A thread that reaches its limit crashes the process, so the old
+ * generation's limit is set above the memory limit of the whole process. `startGcScheduler` keeps the actual
+ * heap small.
  *
  * @param youngFraction The thread's fraction of the budget for the young generation.
  */
 function heapLimits({ youngBytes, limit }: MemoryBudget, youngFraction: number): ResourceLimits {
   const MIB = 1024 * 1024;
-  // V8 divides the young generation by three.
+  // V8 divides the young generation into three spaces of equal size.
   const maxYoungGenerationSizeMb = 3 * Math.ceil((youngFraction * youngBytes) / MIB);
   return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.max(4096, (2 * limit.bytes) / MIB) };
 }
 
 export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, OpenedLog>;
 
-/** What the applier reports of the state once it has opened it. */
+/** The applier's first report, which describes the state that it has opened. */
 export interface OpenedState {
   readonly position: AppliedPosition;
   readonly membership: Membership;
@@ -82,7 +86,7 @@ export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, OpenedState
 export function startLogWriter(
   directory: string,
   options: NodeOptions,
-  { create, meters }: { readonly create: LogWriterThreadData["create"]; readonly meters: ThreadMeters },
+  { create: newLogContents, meters }: { readonly create: LogWriterThreadData["create"]; readonly meters: ThreadMeters },
   handlers: {
     readonly begun: () => void;
     readonly report: (report: LogWriterReport) => void;
@@ -94,7 +98,7 @@ export function startLogWriter(
   const budget = memoryBudget(options.memoryLimit);
   const data: LogWriterThreadData = {
     directory: dataDir,
-    create,
+    create: newLogContents,
     options: {
       compactionEntriesMax: 1000,
       compactionPauseMs: 10,
@@ -106,7 +110,7 @@ export function startLogWriter(
     expected: { clusterId, memberId },
     meters: meters.memory,
   };
-  const { begun, report, failed, filesChanged } = handlers;
+  const { begun: onBegun, report, failed, filesChanged } = handlers;
   return new ThreadRef(
     {
       name: "log-writer",
@@ -116,7 +120,7 @@ export function startLogWriter(
     },
     {
       codecs: LOG_WRITER_CODECS,
-      report: (posted) => (posted.kind === "begun" ? begun() : report(posted)),
+      report: (threadReport) => (threadReport.kind === "begun" ? onBegun() : report(threadReport)),
       failed,
       filesChanged,
     },
@@ -129,7 +133,7 @@ export function startApplier(
   options: NodeOptions,
   {
     start,
-    share,
+    share: readLock,
     meters,
   }: { readonly start: LogStart; readonly share: DatabaseReadLock; readonly meters: ThreadMeters },
   handlers: {
@@ -147,7 +151,7 @@ export function startApplier(
     memory: computeStateMemory(budget, options.quotaBytes),
     cache: budget.keyValueCache,
     headroomBytesMin: budget.pressureBytes - budget.criticalBytes,
-    share: share.memory,
+    share: readLock.memory,
     meters: meters.memory,
     options: {
       clusterId,
@@ -169,8 +173,8 @@ export function startApplier(
         SLICE_LIMITS.largeSliceBytesMax,
         Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeResponseBytes / 24),
       ),
-      // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are
-      // not synced.
+      // Sync after only a fraction of the entries that the log retains, so that the log still holds every
+      // entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),
       syncBytes: Math.min(SYNC_BYTES_MAX, Math.ceil(options.logKeepBytes / 8)),
       chunkBytesMax: SNAPSHOT_CHUNK_BYTES,
@@ -188,10 +192,10 @@ export function startApplier(
     },
     {
       codecs: APPLIER_CODECS,
-      report: (posted) => {
-        if (posted.kind === "read-answer" && posted.bytes.length >= REUSED_BYTES_MIN)
-          recycleOnRelease(posted.bytes, (memory) => applier.tell({ kind: "memory", memory }));
-        report(posted);
+      report: (threadReport) => {
+        if (threadReport.kind === "read-answer" && threadReport.bytes.length >= REUSED_BYTES_MIN)
+          recycleOnRelease(threadReport.bytes, (memory) => applier.tell({ kind: "memory", memory }));
+        report(threadReport);
       },
       failed,
       filesChanged,
@@ -201,27 +205,27 @@ export function startApplier(
 }
 
 /**
- * Starts the reader. The process goes on if it ends: then reads wait while the applier is busy with a large
- * entry.
+ * Starts the reader thread. The process survives if that thread dies: reads then have to wait while the
+ * applier is busy with a large entry.
  *
  * @param directory The directory of the compiled thread files.
  */
 export function startReader(
   directory: string,
   { clusterId, memberId }: NodeOptions,
-  share: DatabaseReadLock,
+  readLock: DatabaseReadLock,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
-  const data: ReaderThreadData = { share: share.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };
+  const data: ReaderThreadData = { share: readLock.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
-    { name: "reader", entry: join(directory, "reader-thread.js"), data, resourceLimits: READER_MEMORY },
+    { name: "reader", entry: join(directory, "reader-thread.js"), data, resourceLimits: READER_HEAP_LIMITS },
     {
       codecs: READER_CODECS,
       report,
       failed: (error) => logger.warn("the reader thread has ended: reads wait for the applier", { error }),
-      ended: () => share.readerEnded(),
+      ended: () => readLock.readerEnded(),
     },
   );
-  reader.started().catch(() => undefined); // `failed` has logged it
+  reader.started().catch(() => undefined); // the `failed` handler has logged the error
   return reader;
 }

@@ -5,13 +5,16 @@ import { RecordMemory, RecordReader, RecordWriter } from "./records";
 /** Encodes and decodes the messages of a thread channel. */
 export interface ChannelCodec<Message> {
   /**
-   * Writes a frequent message as numbers and bytes.
+   * Encodes a frequent kind of message as a record of numbers and bytes in shared memory.
    *
-   * @returns False if the message is to be cloned instead.
+   * @returns False if the message must be sent by structured clone instead.
    */
   write(message: Message, record: RecordWriter): boolean;
   read(record: RecordReader): Message;
-  /** True if the receiver needs the bytes of a record only in the turn in which it gets them. */
+  /**
+   * True if the receiver needs a message's bytes only while it handles that batch of messages, so that they
+   * can be freed right afterwards.
+   */
   readonly isBorrowed?: boolean;
   /** Prepares a message for cloning. */
   pack(message: Message): Packed;
@@ -31,73 +34,76 @@ export interface ChannelEnd {
   readonly port: MessagePort;
 }
 
-/** The shared memory for waiting records. Records that don't fit go through the port. */
-const SHARED_BYTES = 64 * 1024;
+/**
+ * The size of the shared memory for encoded messages. Messages that don't fit are sent through the
+ * `MessagePort`.
+ */
+const SHARED_BUFFER_BYTES = 64 * 1024;
 
 /**
- * The indexes of a channel's shared counters: the numbers of messages sent and taken, and the positions of
- * the first waiting record and of their end.
+ * The indexes of a channel's shared counters: the number of messages sent, the number received, and the start
+ * and end positions of the unread records.
  */
-const SENT = 0;
-const TAKEN = 1;
-const FIRST = 2;
-const END = 3;
+const SENT_COUNT_SLOT = 0;
+const RECEIVED_COUNT_SLOT = 1;
+const UNREAD_START_SLOT = 2;
+const UNREAD_END_SLOT = 3;
 
 /**
  * Opens a thread channel, which carries messages from one thread to another, in order. Small frequent
- * messages are written to shared memory, which costs far less than cloning them. All others go through a
- * port, and the counters tell where they belong in the order.
+ * messages are written to shared memory, which costs far less than cloning them. All other messages go
+ * through a `MessagePort`. Sequence numbers let the receiver merge both paths in order.
  */
 export function openThreadChannel(): { readonly sending: ChannelEnd; readonly receiving: ChannelEnd } {
   const { port1, port2 } = new MessageChannel();
   const counters = new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT);
-  const records = new SharedArrayBuffer(SHARED_BYTES);
+  const records = new SharedArrayBuffer(SHARED_BUFFER_BYTES);
   return { sending: { counters, records, port: port1 }, receiving: { counters, records, port: port2 } };
 }
 
 export class ChannelSender<Message> {
   readonly #counters: Int32Array;
-  readonly #record: RecordWriter;
+  readonly #recordWriter: RecordWriter;
   readonly #port: MessagePort;
-  #sent = 0;
-  #end = 0;
+  #sentCount = 0;
+  #writePosition = 0;
 
   constructor(
     { counters, records, port }: ChannelEnd,
     private readonly codec: ChannelCodec<Message>,
   ) {
     this.#counters = new Int32Array(counters);
-    this.#record = new RecordWriter(new RecordMemory(records));
+    this.#recordWriter = new RecordWriter(new RecordMemory(records));
     this.#port = port;
   }
 
-  /** Sends the messages, and wakes the receiver once. It gets all of them in one turn. */
+  /** Sends the messages, and wakes the receiver once. The receiver gets all of them in one batch. */
   send(messages: readonly Message[]): void {
     const counters = this.#counters;
-    // A receiver that has taken everything doesn't look at the positions. So the memory can be used from its
-    // start again.
-    if (Atomics.load(counters, TAKEN) === this.#sent) {
-      this.#end = 0;
-      counters[END] = 0;
-      counters[FIRST] = 0;
+    // A receiver that has read all messages doesn't access the positions. So the sender can safely reuse the
+    // memory from its start.
+    if (Atomics.load(counters, RECEIVED_COUNT_SLOT) === this.#sentCount) {
+      this.#writePosition = 0;
+      counters[UNREAD_END_SLOT] = 0;
+      counters[UNREAD_START_SLOT] = 0;
     }
     for (const message of messages) this.#put(message);
-    Atomics.store(counters, END, this.#end);
-    Atomics.store(counters, SENT, this.#sent);
-    Atomics.notify(counters, SENT);
+    Atomics.store(counters, UNREAD_END_SLOT, this.#writePosition);
+    Atomics.store(counters, SENT_COUNT_SLOT, this.#sentCount);
+    Atomics.notify(counters, SENT_COUNT_SLOT);
   }
 
   #put(message: Message): void {
-    const record = this.#record;
-    record.begin(this.#end);
-    record.number(this.#sent);
-    this.#sent = (this.#sent + 1) | 0;
-    const isRecord = this.codec.write(message, record);
+    const record = this.#recordWriter;
+    record.begin(this.#writePosition);
+    record.number(this.#sentCount);
+    this.#sentCount = (this.#sentCount + 1) | 0;
+    const isEncodedAsRecord = this.codec.write(message, record);
     const overflowBuffer = record.finish();
-    if (!isRecord) {
+    if (!isEncodedAsRecord) {
       const { value, transfer } = this.codec.pack(message);
       this.#port.postMessage(value, transfer as ArrayBuffer[]);
-    } else if (overflowBuffer === undefined) this.#end = record.end;
+    } else if (overflowBuffer === undefined) this.#writePosition = record.end;
     else this.#port.postMessage(overflowBuffer, [overflowBuffer]);
   }
 }
@@ -105,12 +111,15 @@ export class ChannelSender<Message> {
 export class ChannelReceiver<Message> {
   readonly #counters: Int32Array;
   readonly #memory: RecordMemory;
-  readonly #record: RecordReader;
+  readonly #recordReader: RecordReader;
   readonly #port: MessagePort;
-  #taken = 0;
+  #receivedCount = 0;
   #isClosed = false;
-  /** The buffers of borrowed records that came through the port. */
-  readonly #borrowed: ArrayBuffer[] = [];
+  /**
+   * The buffers of records that came through the port, and that are freed once their messages are handled.
+   * See `ChannelCodec.isBorrowed`.
+   */
+  readonly #buffersToFree: ArrayBuffer[] = [];
 
   /** @param receive Gets all messages that have arrived. The channel doesn't keep the thread alive. */
   constructor(
@@ -120,7 +129,7 @@ export class ChannelReceiver<Message> {
   ) {
     this.#counters = new Int32Array(counters);
     this.#memory = new RecordMemory(records);
-    this.#record = new RecordReader(this.#memory);
+    this.#recordReader = new RecordReader(this.#memory);
     this.#port = port;
     this.#wait();
   }
@@ -129,52 +138,52 @@ export class ChannelReceiver<Message> {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#take();
+    this.#receivePending();
     this.#port.close();
-    Atomics.notify(this.#counters, SENT); // ends the wait, which would keep this object for ever
+    Atomics.notify(this.#counters, SENT_COUNT_SLOT); // ends the pending wait, which would keep this object alive for ever
   }
 
   #wait(): void {
-    const waiting = Atomics.waitAsync(this.#counters, SENT, this.#taken);
-    if (waiting.async) void waiting.value.then(this.#wake);
+    const waitResult = Atomics.waitAsync(this.#counters, SENT_COUNT_SLOT, this.#receivedCount);
+    if (waitResult.async) void waitResult.value.then(this.#wake);
     else setImmediate(this.#wake); // timers and sockets get their turn first
   }
 
   readonly #wake = (): void => {
     if (this.#isClosed) return;
-    this.#take();
+    this.#receivePending();
     this.#wait();
   };
 
-  #take(): void {
+  #receivePending(): void {
     const counters = this.#counters;
-    const sent = Atomics.load(counters, SENT);
-    if (sent === this.#taken) return;
-    const end = Atomics.load(counters, END);
-    const record = this.#record;
-    record.position = counters[FIRST]!;
+    const sentCount = Atomics.load(counters, SENT_COUNT_SLOT);
+    if (sentCount === this.#receivedCount) return;
+    const end = Atomics.load(counters, UNREAD_END_SLOT);
+    const record = this.#recordReader;
+    record.position = counters[UNREAD_START_SLOT]!;
     const messages: Message[] = [];
-    for (; this.#taken !== sent; this.#taken = (this.#taken + 1) | 0) {
-      const isShared = record.position < end && this.#memory.numbers[record.position] === this.#taken;
-      messages.push(isShared ? this.#read(record) : this.#fromPort());
+    for (; this.#receivedCount !== sentCount; this.#receivedCount = (this.#receivedCount + 1) | 0) {
+      const isInSharedMemory = record.position < end && this.#memory.numbers[record.position] === this.#receivedCount;
+      messages.push(isInSharedMemory ? this.#read(record) : this.#readFromPort());
     }
-    counters[FIRST] = record.position;
-    Atomics.store(counters, TAKEN, sent);
+    counters[UNREAD_START_SLOT] = record.position;
+    Atomics.store(counters, RECEIVED_COUNT_SLOT, sentCount);
     this.receive(messages);
-    // Free the borrowed buffers now, so that their memory is reused. The garbage collector would first let
-    // megabytes of new memory be allocated.
-    while (this.#borrowed.length > 0) this.#borrowed.pop()!.transfer(0);
+    // Free these buffers now, so that their memory is reused. The garbage collector would free them only
+    // after megabytes of further allocations.
+    while (this.#buffersToFree.length > 0) this.#buffersToFree.pop()!.transfer(0);
   }
 
-  #fromPort(): Message {
-    const posted: unknown = receiveMessageOnPort(this.#port)!.message;
-    if (!types.isArrayBuffer(posted)) return this.codec.unpack(posted as never);
-    if (this.codec.isBorrowed === true) this.#borrowed.push(posted);
-    return this.#read(new RecordReader(new RecordMemory(posted)));
+  #readFromPort(): Message {
+    const portMessage: unknown = receiveMessageOnPort(this.#port)!.message;
+    if (!types.isArrayBuffer(portMessage)) return this.codec.unpack(portMessage as never);
+    if (this.codec.isBorrowed === true) this.#buffersToFree.push(portMessage);
+    return this.#read(new RecordReader(new RecordMemory(portMessage)));
   }
 
   #read(record: RecordReader): Message {
-    record.position += 1; // the number of the message
+    record.position += 1; // skip the message's sequence number
     return this.codec.read(record);
   }
 }

@@ -9,51 +9,52 @@ import { ThreadPulse } from "./thread-watchdog";
 
 export interface ThreadActor<Message> {
   readonly actor: Actor<Message>;
-  /** Posted to the owner once the actor is ready. */
+  /** The data that is posted to the main thread once the actor is ready. */
   readonly started: Readonly<Record<string, unknown>>;
   readonly close: () => PromiseLike<void>;
 }
 
-/** Sends reports to the owner at once. */
+/** Sends a worker thread's reports to the main thread, without delay. */
 export interface Reports<Report> extends ActorRef<Report> {
-  /** Wakes the owner only once. */
+  /** Sends several reports, and wakes the main thread only once. */
   tellAll(reports: readonly Report[]): void;
 }
 
 /**
- * Runs one actor in this worker thread until it is told to close. An error while opening is reported. A later
- * error ends the thread, and the owner then ends the process.
+ * Runs one actor in this worker thread until the main thread asks it to close. An error while opening is
+ * reported as a failed start. A later error ends the thread, and the main thread then ends the process.
  */
 export async function runThread<Data, Message, Report>(
   codecs: { readonly messages: ChannelCodec<Message>; readonly reports: ChannelCodec<Report> },
   open: (
     data: Data,
     reports: Reports<Report>,
-    heapKeeper: GcScheduler | undefined,
+    gcScheduler: GcScheduler | undefined,
   ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
   const { data, channels, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
-  const heapKeeper = startGcScheduler(threadName as ThreadName);
-  onLookupBytes(() => heapKeeper?.check());
+  const gcScheduler = startGcScheduler(threadName as ThreadName);
+  onLookupBytes(() => gcScheduler?.check());
   countEngineCalls(new ThreadPulse(pulse).startTicking());
   watchDatabaseFiles((text) => port.postMessage({ kind: "files-changed", text }));
-  // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
+  // The main thread gets a clone of an uncaught error, in which the wrapped errors have lost their codes. So
+  // convert the error first.
   process.once("uncaughtException", (error) => {
     throw asError(error);
   });
-  // Only the main thread has a log.
+  // Only the main thread has a logger, so failures are forwarded to it.
   onTelemetryFailure((part, error) => port.postMessage({ kind: "telemetry-failed", part, error }));
   const sender = new ChannelSender(channels.reports, codecs.reports);
-  let opened: ThreadActor<Message>;
+  let threadActor: ThreadActor<Message>;
   try {
-    opened = await open(
+    threadActor = await open(
       data,
       {
         tell: (report) => sender.send([report]),
         tellAll: (reports) => sender.send(reports),
       },
-      heapKeeper,
+      gcScheduler,
     );
   } catch (error) {
     const { code = "unknown", message } = asError(error) as { code?: string; message: string };
@@ -61,18 +62,19 @@ export async function runThread<Data, Message, Report>(
     port.close();
     return;
   }
-  const { actor } = opened;
+  const { actor } = threadActor;
   const receiver = new ChannelReceiver(channels.messages, codecs.messages, (messages) => {
     for (const message of messages) actor.receive(message);
     actor.turnEnded?.();
   });
-  // The only message at this port is the one to close. The listener also keeps the thread alive.
+  // The only message that arrives on this port is the request to close. The listener also keeps the thread
+  // alive.
   port.on("message", () => void close());
-  port.postMessage({ kind: "started", ...opened.started });
+  port.postMessage({ kind: "started", ...threadActor.started });
 
   async function close(): Promise<void> {
     receiver.close();
-    await opened.close();
+    await threadActor.close();
     port.postMessage({ kind: "closed" });
     port.close();
   }

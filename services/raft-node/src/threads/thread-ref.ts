@@ -65,17 +65,17 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   readonly #worker: Worker;
   readonly #started: Promise<Started>;
   readonly #closed: Promise<void>;
-  #closing = false;
+  #isClosing = false;
   /** The messages that are sent at the end of this event loop turn. */
-  #waiting: Message[] = [];
+  #unsentMessages: Message[] = [];
 
   constructor(options: ThreadOptions, handlers: ThreadHandlers<Message, Report>) {
-    const messages = openThreadChannel();
-    const reports = openThreadChannel();
-    const channels = { messages: messages.receiving, reports: reports.sending };
-    this.#sender = new ChannelSender(messages.sending, handlers.codecs.messages);
-    const receiver = new ChannelReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {
-      for (const report of arrived) handlers.report(report);
+    const messageChannel = openThreadChannel();
+    const reportChannel = openThreadChannel();
+    const channels = { messages: messageChannel.receiving, reports: reportChannel.sending };
+    this.#sender = new ChannelSender(messageChannel.sending, handlers.codecs.messages);
+    const receiver = new ChannelReceiver(reportChannel.receiving, handlers.codecs.reports, (receivedReports) => {
+      for (const report of receivedReports) handlers.report(report);
     });
     this.#worker = new Worker(options.entry, {
       workerData: { data: options.data, channels, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
@@ -87,21 +87,21 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
     const closed = Promise.withResolvers<void>();
     this.#started = started.promise;
     this.#closed = closed.promise;
-    this.#worker.on("message", (posted: LifecycleReport<Started>) => {
-      if (posted.kind === "started") started.resolve(posted);
-      else if (posted.kind === "start-failed")
-        started.reject(new ThreadStartError(posted.code, posted.message));
-      else if (posted.kind === "telemetry-failed") telemetryFailed(posted.part, posted.error);
-      else if (posted.kind === "files-changed") handlers.filesChanged?.(posted.text);
+    this.#worker.on("message", (lifecycleReport: LifecycleReport<Started>) => {
+      if (lifecycleReport.kind === "started") started.resolve(lifecycleReport);
+      else if (lifecycleReport.kind === "start-failed")
+        started.reject(new ThreadStartError(lifecycleReport.code, lifecycleReport.message));
+      else if (lifecycleReport.kind === "telemetry-failed") telemetryFailed(lifecycleReport.part, lifecycleReport.error);
+      else if (lifecycleReport.kind === "files-changed") handlers.filesChanged?.(lifecycleReport.text);
       else {
         receiver.close();
         closed.resolve();
       }
     });
     this.#worker.on("error", (error: Error) => {
-      receiver.close(); // the last reports may tell why
+      receiver.close(); // delivers the last reports, which may explain the error
       started.reject(error);
-      if (!this.#closing) handlers.failed(error);
+      if (!this.#isClosing) handlers.failed(error);
       closed.resolve();
     });
     this.#worker.on("exit", () => {
@@ -117,18 +117,19 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   }
 
   /**
-   * Sends the message at the end of this turn, after what the turn has written to sockets so far. The thread
-   * that wakes may take the processor from this one, and the other members would have to wait.
+   * Queues the message, and sends it at the end of this event loop turn, after the turn's socket writes.
+   * Waking the worker thread earlier could take the CPU from this thread, and delay its messages to the other
+   * members.
    */
   tell(message: Message): void {
-    if (this.#waiting.length === 0) process.nextTick(this.#send);
-    this.#waiting.push(message);
+    if (this.#unsentMessages.length === 0) process.nextTick(this.#send);
+    this.#unsentMessages.push(message);
   }
 
   /** Lets the thread handle its messages, close its database, and end. */
   async close(): Promise<void> {
-    if (!this.#closing) {
-      this.#closing = true;
+    if (!this.#isClosing) {
+      this.#isClosing = true;
       this.#send();
       this.#worker.postMessage({ kind: "close" });
     }
@@ -137,8 +138,8 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   }
 
   readonly #send = (): void => {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    if (waiting.length > 0) this.#sender.send(waiting);
+    const unsentMessages = this.#unsentMessages;
+    this.#unsentMessages = [];
+    if (unsentMessages.length > 0) this.#sender.send(unsentMessages);
   };
 }

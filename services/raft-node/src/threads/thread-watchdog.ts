@@ -3,50 +3,52 @@ import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
 /**
  * The indexes of a thread's liveness counters: the ticks of its timer, and its calls of the storage engine.
  */
-const TICKS = 0;
-const CALLS = 1;
-const ROUND_MS = 1000;
-/** A member isn't ready after this many rounds without a sign of life from a thread. */
+const TIMER_TICKS_SLOT = 0;
+const ENGINE_CALLS_SLOT = 1;
+const WATCHDOG_ROUND_MS = 1000;
+/**
+ * A member fails its readiness check after this many watchdog rounds without a sign of life from a thread.
+ */
 const STALLED_ROUNDS = 5;
 /**
- * After this many rounds the process should be restarted. One call of the engine may take seconds, such as
- * the write of a large delete.
+ * After this many watchdog rounds without a sign of life from a thread, the process should be restarted. The
+ * limit is high, because one call to the storage engine, such as a large delete, may take seconds.
  */
 const STUCK_ROUNDS = 30;
 
 /** The liveness counters of one thread, in memory that it shares with the main thread. */
 export class ThreadPulse {
-  readonly #cells: Int32Array;
+  readonly #counters: Int32Array;
 
   constructor(readonly memory = new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT)) {
-    this.#cells = new Int32Array(memory);
+    this.#counters = new Int32Array(memory);
   }
 
   get ticks(): number {
-    return Atomics.load(this.#cells, TICKS);
+    return Atomics.load(this.#counters, TIMER_TICKS_SLOT);
   }
 
   get calls(): number {
-    return Atomics.load(this.#cells, CALLS);
+    return Atomics.load(this.#counters, ENGINE_CALLS_SLOT);
   }
 
   /**
-   * Starts the ticks. It must run in the watched thread.
+   * Starts the timer that increments the tick counter. Must be called in the watched thread.
    *
-   * @returns The counter for that thread's calls of the engine.
+   * @returns The counter for that thread's calls to the storage engine.
    */
   startTicking(): Int32Array {
-    setInterval(() => Atomics.add(this.#cells, TICKS, 1), ROUND_MS).unref();
-    return this.#cells.subarray(CALLS);
+    setInterval(() => Atomics.add(this.#counters, TIMER_TICKS_SLOT, 1), WATCHDOG_ROUND_MS).unref();
+    return this.#counters.subarray(ENGINE_CALLS_SLOT);
   }
 }
 
 type LivenessCounters = Pick<ThreadPulse, "ticks" | "calls">;
 
 /**
- * A watchdog that finds stuck threads. A thread is alive if its timer fires, or if it calls the engine, so a
- * long job that makes progress is no fault. It counts rounds, not time, so a pause of the whole process is
- * one round.
+ * Detects stuck worker threads. A thread is alive if its timer fires or if it calls the storage engine, so a
+ * long job that makes progress is not a fault. The watchdog counts its own checks (rounds) instead of elapsed
+ * time, so a pause of the whole process counts as only one round.
  */
 export class ThreadWatchdog implements Disposable {
   readonly #threads: {
@@ -59,22 +61,28 @@ export class ThreadWatchdog implements Disposable {
   readonly #timer: Timer;
 
   constructor(pulses: Readonly<Record<string, LivenessCounters>>, clock: Clock) {
-    const initial = { last: { ticks: 0, calls: 0 }, stalledRounds: 0, busyRounds: 0 };
-    this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...initial }));
-    this.#timer = setAlignedInterval(clock, ROUND_MS, () => this.#round());
+    const initialThreadState = { last: { ticks: 0, calls: 0 }, stalledRounds: 0, busyRounds: 0 };
+    this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...initialThreadState }));
+    this.#timer = setAlignedInterval(clock, WATCHDOG_ROUND_MS, () => this.#checkThreads());
   }
 
-  /** Why the member isn't ready, if a thread is the reason. */
+  /**
+   * Describes a thread that has stalled for long enough to make the member unready. `undefined` if there is
+   * none.
+   */
   get stalled(): string | undefined {
     return this.#describeStall(STALLED_ROUNDS);
   }
 
-  /** Why the process should be restarted, if it should. */
+  /**
+   * Describes a thread that has stalled for so long that the process should be restarted. `undefined` if
+   * there is none.
+   */
   get stuck(): string | undefined {
     return this.#describeStall(STUCK_ROUNDS);
   }
 
-  /** True while a thread is in one long job, in which it answers nothing. */
+  /** True while a thread is blocked by one long job, and so handles no messages. */
   get isBusy(): boolean {
     return this.#threads.some(({ busyRounds }) => busyRounds > 0);
   }
@@ -88,7 +96,7 @@ export class ThreadWatchdog implements Disposable {
     return thread && `the ${thread.name} thread has made no progress for ${thread.stalledRounds} s`;
   }
 
-  #round(): void {
+  #checkThreads(): void {
     for (const thread of this.#threads) {
       const { ticks, calls } = thread.pulse;
       const hasTicked = ticks !== thread.last.ticks;

@@ -10,11 +10,11 @@ export function memberNameOrId({ members }: Membership, id: MemberId): string {
 }
 
 /**
- * Returns what has happened between two memberships. An id of a member is never used again, so it identifies
- * the event.
+ * Returns the timeline events for the differences between two memberships. Member ids are never reused, so an
+ * event's id is built from the member id.
  *
- * @param term That of the last applied entry. A member gets and loses its vote with each switch of sites, and
- *   each switch has its own term.
+ * @param term The term of the last applied entry. It distinguishes repeated role changes: a member gains or
+ *   loses its vote with each site switch, and each switch has its own term.
  */
 export function membershipEvents(
   before: Membership,
@@ -30,7 +30,7 @@ export function membershipEvents(
     ];
   }
   const events: EventRecord[] = [];
-  const add = (action: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
+  const addEvent = (action: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
     const termSuffix = action === "promoted" ? `/${term}` : "";
     events.push({
       id: `${action}/${hexId(id)}${termSuffix}`,
@@ -40,15 +40,15 @@ export function membershipEvents(
       memberId: hexId(id),
     });
   };
-  const has = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
+  const hasMember = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
   for (const { id } of before.members)
-    if (!has(after, id)) add("removed", id, `${nameWithId(before, id)} was removed`);
+    if (!hasMember(after, id)) addEvent("removed", id, `${nameWithId(before, id)} was removed`);
   for (const { id, peerUrls } of after.members) {
     const role = roleIn(after.configuration, id);
-    const atUrl = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
-    if (!has(before, id)) add("added", id, `${nameWithId(after, id)}${atUrl} was added as a ${role}`);
+    const urlSuffix = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
+    if (!hasMember(before, id)) addEvent("added", id, `${nameWithId(after, id)}${urlSuffix} was added as a ${role}`);
     else if (role !== roleIn(before.configuration, id))
-      add(
+      addEvent(
         "promoted",
         id,
         `${nameWithId(after, id)} ${hasVote({ role }) ? `was promoted to a ${role}` : "has become a standby"}`,

@@ -6,8 +6,9 @@ const MINUTE = 60_000;
 const HOUR = 3_600_000;
 const DAY = 86_400_000;
 /**
- * The time resolution of spans by their age: older spans are merged into coarser steps. The age counts from
- * the newest span, so that all members merge alike.
+ * The time resolution of revision spans (ranges of revisions with the time range in which they were written),
+ * by age. Older spans are merged into coarser steps. The age counts from the newest span, so that all members
+ * merge alike.
  */
 const RESOLUTIONS = [
   { ageMs: 5 * MINUTE, stepMs: SECOND },
@@ -16,32 +17,40 @@ const RESOLUTIONS = [
   { ageMs: 30 * DAY, stepMs: HOUR },
   { ageMs: Infinity, stepMs: DAY },
 ];
-/** The most spans that are kept, which is enough for more than two years of constant writing. */
+/**
+ * The maximum number of revision spans that are kept, which is enough for more than two years of constant
+ * writing.
+ */
 export const SPANS_MAX = 2500;
 
 /**
- * Merges spans of any members, oldest first. Joining and dropping make a time less exact, but never wrong.
+ * Merges revision spans, which may come from different members, into one list, oldest first. Merging and
+ * dropping spans makes a revision's time less precise, but never wrong.
  */
 export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
   const sorted = spans.toSorted((a, b) => a[1] - b[1] || a[0] - b[0] || a[3] - b[3]);
-  const newest = sorted.at(-1)?.[3] ?? 0;
+  const newestTime = sorted.at(-1)?.[3] ?? 0;
   const merged: RevisionSpan[] = [];
   for (const span of sorted) {
-    const [first, last, earliest, latest] = span;
-    const before = merged.at(-1);
-    const { stepMs } = RESOLUTIONS.find(({ ageMs }) => newest - latest < ageMs)!;
-    if (before !== undefined && before[0] <= first && before[1] === last) continue;
-    // A span without a beginning would take the times from the revisions after it.
+    const [firstRevision, lastRevision, earliest, latest] = span;
+    const previousSpan = merged.at(-1);
+    const { stepMs } = RESOLUTIONS.find(({ ageMs }) => newestTime - latest < ageMs)!;
+    if (previousSpan !== undefined && previousSpan[0] <= firstRevision && previousSpan[1] === lastRevision) continue;
+    // A span whose start time is unknown (0) is never extended, or the later revisions would lose their start
+    // time too.
     const isSameStep =
-      before !== undefined && before[2] > 0 && Math.floor(before[3] / stepMs) === Math.floor(latest / stepMs);
+      previousSpan !== undefined && previousSpan[2] > 0 && Math.floor(previousSpan[3] / stepMs) === Math.floor(latest / stepMs);
     if (!isSameStep) merged.push(span);
-    else if (first < before[0]) merged[merged.length - 1] = [first, last, earliest, latest];
-    else merged[merged.length - 1] = [before[0], last, before[2], Math.max(before[3], latest)];
+    else if (firstRevision < previousSpan[0]) merged[merged.length - 1] = [firstRevision, lastRevision, earliest, latest];
+    else merged[merged.length - 1] = [previousSpan[0], lastRevision, previousSpan[2], Math.max(previousSpan[3], latest)];
   }
   return merged.slice(-SPANS_MAX);
 }
 
-/** Returns the times that are known. A revision that no span has lies between its neighbours. */
+/**
+ * Returns the time range in which each revision was written, where known. A revision that is in no span gets
+ * its range from the neighbouring spans.
+ */
 export function findRevisionTimes(
   spans: readonly RevisionSpan[],
   revisions: readonly number[],
@@ -54,27 +63,27 @@ export function findRevisionTimes(
     )?.[2];
     const latest = spans[findFirstSpanFrom(spans, revision)]?.[3];
     if (earliest === undefined || latest === undefined) return [];
-    // The clocks of two leaders may differ.
+    // The two times may be in reverse order, because the clocks of two leaders may differ.
     return [{ revision, earliest: Math.min(earliest, latest), latest: Math.max(earliest, latest) }];
   });
 }
 
 /**
- * Returns what is known of the time of a copy's newest revision, by the leader's clock. It was written after
- * `earliest`. Without `isCovered` it is newer than all spans, and `latest` is only the time of an earlier
+ * Returns the time range, by the leader's clock, in which a member's newest revision was written. If
+ * `isCovered` is false, the revision is newer than all spans, and `latest` is only the time of an earlier
  * revision.
  */
 export function newestWrite(
   spans: readonly RevisionSpan[],
   revision: number,
 ): { readonly earliest: number; readonly latest: number | undefined; readonly isCovered: boolean } {
-  const covering = spans[findFirstSpanFrom(spans, revision)];
+  const coveringSpan = spans[findFirstSpanFrom(spans, revision)];
   const earliest =
     spans.findLast(([first, , earliestTime]) => first <= revision && earliestTime > 0)?.[2] ?? 0;
-  return { earliest, latest: (covering ?? spans.at(-1))?.[3], isCovered: covering !== undefined };
+  return { earliest, latest: (coveringSpan ?? spans.at(-1))?.[3], isCovered: coveringSpan !== undefined };
 }
 
-/** Forgets the revisions after `revision`. */
+/** Truncates the spans, so that they end at `revision`. */
 export function spansUpTo(spans: readonly RevisionSpan[], revision: number): RevisionSpan[] {
   return spans
     .filter(([first]) => first <= revision)

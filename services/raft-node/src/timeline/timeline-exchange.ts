@@ -21,12 +21,15 @@ interface Peer {
 
 const RESPONSE_TIMEOUT_MS = 1000;
 /**
- * The intervals at which peers are polled. Members push what is new at once, so they poll only for what got
- * lost, or to see who answers.
+ * The intervals at which peers are polled. Members push new events immediately, so polls only fetch lost
+ * updates and detect unresponsive peers.
  */
 const POLL_MS = { usual: 10_000, often: 1000 };
 
-/** Gives all members the same timeline, without the log and so without a majority. */
+/**
+ * Replicates the timeline of cluster events between members. It doesn't use the Raft log, so it also works
+ * without a majority.
+ */
 export class TimelineExchange {
   #peers = new Map<MemberId, Peer>();
 
@@ -50,11 +53,11 @@ export class TimelineExchange {
     return this.#peers.get(member)?.isResponsive;
   }
 
-  /** Stores new events and spans, and sends them to the other members. */
+  /** Stores new events and revision spans, and sends them to the other members. */
   broadcast({ events, spans }: TimelineContents): void {
     const { transport, subjects } = this.dependencies;
     this.store.add({ events, spans });
-    const request = this.#request({ told: events, spans });
+    const request = this.#encodeQuery({ told: events, spans });
     for (const member of this.#peers.keys()) transport.publish(subjects.node(member, "maintenance"), request);
   }
 
@@ -70,7 +73,7 @@ export class TimelineExchange {
 
   #poll(member: MemberId, peer: Peer): void {
     const { transport, subjects } = this.dependencies;
-    const request = this.#request({ after: peer.cursor });
+    const request = this.#encodeQuery({ after: peer.cursor });
     transport.request(
       subjects.node(member, "maintenance"),
       request,
@@ -79,15 +82,15 @@ export class TimelineExchange {
         peer.isResponsive = result.kind === "answer";
         if (result.kind !== "answer") return;
         const response = tryDecode(decodeNodeResponse, result.payload);
-        const [first] = response?.kind === "results" ? response.results : [];
-        const update = first?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(first.bytes)) : {};
+        const [firstResult] = response?.kind === "results" ? response.results : [];
+        const update = firstResult?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(firstResult.bytes)) : {};
         this.store.add(update);
         peer.cursor = update.cursor ?? peer.cursor;
       },
     );
   }
 
-  #request(query: TimelineQuery): Uint8Array {
+  #encodeQuery(query: TimelineQuery): Uint8Array {
     return encodeTimelineRequest(JSON.stringify({ ...query, clusterId: hexId(this.clusterId) }));
   }
 }

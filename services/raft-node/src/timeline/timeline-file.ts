@@ -7,17 +7,17 @@ import * as z from "zod";
 import { spansUpTo } from "./revision-spans";
 import type { TimelineContents } from "./timeline-store";
 
-const FILE = "timeline.json";
+const TIMELINE_FILE_NAME = "timeline.json";
 export const TIMELINE_FORMAT = 1;
 /**
  * The delays before a save. A new event is saved soon. The times of revisions and the counts of repeated
  * events change all the time, so they wait longer.
  */
-const SAVE_MS = { soon: 100, later: 3000 };
+const SAVE_DELAY_MS = { soon: 100, later: 3000 };
 
 const TIMELINE_JSON = {
   format: TIMELINE_FORMAT,
-  // The store checks each event and span, and skips only the malformed ones.
+  // `TimelineStore` validates each event and span, and skips only the malformed ones.
   schema: z.object({
     directoryId: z.string(),
     clusterId: ID,
@@ -40,28 +40,30 @@ interface TimelineOwner {
  */
 export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = tryReadJsonFile(join(owner.dataDir, FILE), TIMELINE_JSON);
-  // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
-  if (stored?.directoryId !== owner.directoryId) return {};
-  const { events, spans, clusterId } = stored;
+  const storedTimeline = tryReadJsonFile(join(owner.dataDir, TIMELINE_FILE_NAME), TIMELINE_JSON);
+  // After a restore (a new directory id), the stored revisions refer to different changes, so the timeline is
+  // discarded. After --force-new-cluster (a new cluster id), that is true only of the revisions beyond the
+  // current one.
+  if (storedTimeline?.directoryId !== owner.directoryId) return {};
+  const { events, spans, clusterId } = storedTimeline;
   return { events, spans: clusterId === owner.clusterId ? spans : spansUpTo(spans, revision) };
 }
 
 /**
- * Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the
- * others.
+ * Persists the timeline of cluster events across restarts. The file is optional: without it, a member gets
+ * the timeline from the other members.
  */
 export class TimelineFile implements AsyncDisposable {
   readonly #path: string;
-  #due: { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;
-  #saving = Promise.resolve();
+  #scheduledSave: { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;
+  #saveInProgress = Promise.resolve();
   #isClosed = false;
 
   constructor(
     private readonly options: TimelineOwner,
     private readonly clock: Clock,
   ) {
-    this.#path = join(options.dataDir, FILE);
+    this.#path = join(options.dataDir, TIMELINE_FILE_NAME);
   }
 
   read(revision: number): TimelineContents {
@@ -69,25 +71,25 @@ export class TimelineFile implements AsyncDisposable {
   }
 
   scheduleSave(contents: () => TimelineContents, isUrgent: boolean): void {
-    const waitMs = isUrgent ? SAVE_MS.soon : SAVE_MS.later;
-    const at = this.clock.now() + waitMs;
-    if (this.#isClosed || (this.#due !== undefined && this.#due.at <= at)) return;
-    this.#due?.timer.cancel();
-    this.#due = { at, contents, timer: this.clock.setTimer(waitMs, () => this.#saveDue()) };
+    const waitMs = isUrgent ? SAVE_DELAY_MS.soon : SAVE_DELAY_MS.later;
+    const saveAt = this.clock.now() + waitMs;
+    if (this.#isClosed || (this.#scheduledSave !== undefined && this.#scheduledSave.at <= saveAt)) return;
+    this.#scheduledSave?.timer.cancel();
+    this.#scheduledSave = { at: saveAt, contents, timer: this.clock.setTimer(waitMs, () => this.#runScheduledSave()) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    this.#saveDue();
-    await this.#saving;
+    this.#runScheduledSave();
+    await this.#saveInProgress;
   }
 
-  #saveDue(): void {
-    const due = this.#due;
-    if (due === undefined) return;
-    due.timer.cancel();
-    this.#due = undefined;
-    this.#saving = this.#saving.then(() => this.#save(due.contents()));
+  #runScheduledSave(): void {
+    const scheduledSave = this.#scheduledSave;
+    if (scheduledSave === undefined) return;
+    scheduledSave.timer.cancel();
+    this.#scheduledSave = undefined;
+    this.#saveInProgress = this.#saveInProgress.then(() => this.#save(scheduledSave.contents()));
   }
 
   async #save({ events, spans }: TimelineContents): Promise<void> {
@@ -98,7 +100,7 @@ export class TimelineFile implements AsyncDisposable {
         jsonWithIds({ format: TIMELINE_FORMAT, directoryId, clusterId, events, spans }),
       );
     } catch {
-      // The disk is full, or the directory is gone. The next change tries again.
+      // The disk is full, or the directory is gone. The next change of the timeline retries the save.
     }
   }
 }

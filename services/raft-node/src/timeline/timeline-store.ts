@@ -16,9 +16,11 @@ export class TimelineStore {
   /** Oldest first. */
   events: readonly EventRecord[] = [];
   spans: readonly RevisionSpan[] = [];
-  /** By id: each event as JSON, and the number of its last change. */
-  #versions = new Map<string, { readonly json: string; readonly change: number }>();
-  #change = 0;
+  /**
+   * For each event id: the event as JSON, and the value of the change counter when the event last changed.
+   */
+  #eventVersions = new Map<string, { readonly json: string; readonly change: number }>();
+  #changeCounter = 0;
 
   /** @param changed Called after each change. `isNew` is true if an event was added, and not only updated. */
   constructor(
@@ -31,28 +33,28 @@ export class TimelineStore {
    */
   add({ events, spans }: TimelineContents): void {
     if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
-    if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isRecord));
+    if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isEventRecord));
   }
 
-  respond({ told, spans, since, revisions, after }: TimelineQuery): TimelineResponse {
-    this.add({ events: told, spans });
+  respond({ told: pushedEvents, spans, since, revisions, after: cursor }: TimelineQuery): TimelineResponse {
+    this.add({ events: pushedEvents, spans });
     if (Array.isArray(revisions))
       return { times: findRevisionTimes(this.spans, revisions.slice(0, TIMED_REVISIONS_MAX)) };
     if (since !== undefined)
       return { events: this.events.filter(({ time, until = time }) => until >= since) };
-    if (after === undefined) return {};
+    if (cursor === undefined) return {};
     const { incarnation } = this;
-    const { change, revision } = after.incarnation === incarnation ? after : { change: 0, revision: 0 };
+    const { change, revision } = cursor.incarnation === incarnation ? cursor : { change: 0, revision: 0 };
     return {
-      events: this.events.filter(({ id }) => this.#versions.get(id)!.change > change),
+      events: this.events.filter(({ id }) => this.#eventVersions.get(id)!.change > change),
       spans: this.spans.filter(([, last]) => last > revision),
-      cursor: { incarnation, change: this.#change, revision: this.spans.at(-1)?.[1] ?? 0 },
+      cursor: { incarnation, change: this.#changeCounter, revision: this.spans.at(-1)?.[1] ?? 0 },
     };
   }
 
   /**
-   * Returns the number of a subject's last toggle. A subject that is on or off has the events `subject/1`,
-   * `subject/2` and so on, and an odd number means on.
+   * Returns how often an on/off condition, such as an alarm, has toggled. The condition's events have the ids
+   * `subject/1`, `subject/2` and so on, so an odd result means that it is on.
    */
   lastToggle(subject: string): number {
     const prefix = `${subject}/`;
@@ -63,27 +65,27 @@ export class TimelineStore {
   }
 
   #addSpans(spans: readonly RevisionSpan[]): void {
-    const before = this.spans;
-    this.spans = mergeSpans([...before, ...spans]);
-    if (this.spans.length !== before.length || this.spans.at(-1)?.[1] !== before.at(-1)?.[1])
+    const previousSpans = this.spans;
+    this.spans = mergeSpans([...previousSpans, ...spans]);
+    if (this.spans.length !== previousSpans.length || this.spans.at(-1)?.[1] !== previousSpans.at(-1)?.[1])
       this.changed(false);
   }
 
   #addEvents(events: readonly EventRecord[]): void {
-    const before = new Set(this.events);
-    const oldVersions = this.#versions;
-    const lastChange = this.#change;
-    const shortened = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
-    this.events = mergeEventRecords([...this.events, ...shortened]);
-    this.#versions = new Map(
+    const previousEvents = new Set(this.events);
+    const oldVersions = this.#eventVersions;
+    const lastChange = this.#changeCounter;
+    const truncatedEvents = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
+    this.events = mergeEventRecords([...this.events, ...truncatedEvents]);
+    this.#eventVersions = new Map(
       this.events.map((event) => {
         const version = oldVersions.get(event.id);
-        if (before.has(event)) return [event.id, version!];
+        if (previousEvents.has(event)) return [event.id, version!];
         const json = JSON.stringify(event);
-        return [event.id, json === version?.json ? version : { json, change: (this.#change += 1) }];
+        return [event.id, json === version?.json ? version : { json, change: (this.#changeCounter += 1) }];
       }),
     );
-    if (this.#change > lastChange) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
+    if (this.#changeCounter > lastChange) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
   }
 }
 
@@ -91,7 +93,7 @@ function isSpan(span: unknown): span is RevisionSpan {
   return Array.isArray(span) && span.length === 4 && span.every((number) => Number.isSafeInteger(number));
 }
 
-function isRecord(event: unknown): event is EventRecord {
+function isEventRecord(event: unknown): event is EventRecord {
   const { id, kind, text, time } = (event ?? {}) as Partial<EventRecord>;
   return [id, kind, text].every((field) => typeof field === "string") && Number.isSafeInteger(time);
 }

@@ -33,9 +33,12 @@ export interface TimelineDependencies extends TimelineExchangeDependencies, Appl
 
 type EventFields = Omit<EventRecord, "id" | "time">;
 
-/** A member that is unresponsive, or without a leader, for less than this time causes no event. */
+/**
+ * An outage (an unresponsive member, or no leader) is recorded as an event only if it lasts at least this
+ * long.
+ */
 const OUTAGE_MS_MIN = 1500;
-/** A member that was added may take this long to start. */
+/** How long a newly added member may take to start before it is reported as down. */
 const STARTUP_GRACE_MS = 30_000;
 const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "the store is full",
@@ -44,15 +47,15 @@ const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
 
 /**
  * Records the cluster events that this member observes. The leader records most events, because a follower
- * may be late. Followers take over while there is no leader. All observers give an event the same id, so it
- * appears once.
+ * may observe them late. Followers record events while there is no leader. All observers give an event the
+ * same id, so it appears only once.
  */
 export class Timeline {
   readonly #exchange: TimelineExchange;
-  #applied: AppliedStatus;
+  #appliedStatus: AppliedStatus;
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
-  #leaderless:
+  #leaderlessPeriod:
     | {
         readonly since: number;
         readonly term: Term;
@@ -61,17 +64,17 @@ export class Timeline {
       }
     | undefined;
   /**
-   * Set while this member leads: the index of the last entry of earlier terms, and the last revision and time
-   * that it has observed since it applied that entry.
+   * Set while this member leads. `after` is the index of the last entry of earlier terms. `seen` is the
+   * latest observed revision with its time, and is set once that entry is applied.
    */
-  #leading:
+  #leaderState:
     { readonly after: number; seen?: { readonly revision: number; readonly time: number } } | undefined;
   /** False while a follower replays the log, whose old entries must not be recorded as new events. */
   #hasCaughtUp = false;
   #lastTick = { at: -Infinity, commit: -1 };
-  #steadySince = Infinity;
-  /** Whether each other member answers, and since when. It is reset when the leader changes. */
-  readonly #presence = new Map<
+  #runningWithoutPauseSince = Infinity;
+  /** Whether each member is responsive, and since when. The map is cleared when the leader changes. */
+  readonly #memberResponsiveness = new Map<
     MemberId,
     { readonly isResponsive: boolean; readonly since: number; isRecorded?: true }
   >();
@@ -81,14 +84,14 @@ export class Timeline {
     private readonly dependencies: TimelineDependencies,
   ) {
     this.#exchange = new TimelineExchange(options.clusterId, dependencies.store, dependencies);
-    this.#applied = dependencies;
+    this.#appliedStatus = dependencies;
     this.#membership = dependencies.membership;
     this.membershipApplied(dependencies.membership);
   }
 
   start(): void {
     const { memberId, name, incarnation, version } = this.options;
-    this.#leaderless = { since: this.dependencies.wallClock(), term: this.dependencies.raft().term };
+    this.#leaderlessPeriod = { since: this.dependencies.wallClock(), term: this.dependencies.raft().term };
     const text = `${name} has started, with version ${version}`;
     this.#record(`started/${hexId(memberId)}/${incarnation}`, {
       kind: "member-started",
@@ -102,7 +105,7 @@ export class Timeline {
   }
 
   healed(step: string): void {
-    this.#record(`healing/${this.#applied.position.index}/${step}`, {
+    this.#record(`healing/${this.#appliedStatus.position.index}/${step}`, {
       kind: "healing",
       text: `healing: ${step}`,
     });
@@ -123,17 +126,18 @@ export class Timeline {
 
   recovered(ancestor: Ancestor): void {
     const { clusterId, fork, isFailover } = ancestor;
-    const source = fork === undefined ? "" : `, at its revision ${fork.revision}`;
-    // The timeline goes on through recoveries in place, so it may have several.
+    const revisionSuffix = fork === undefined ? "" : `, at its revision ${fork.revision}`;
+    // The timeline survives in-place recoveries, so it may contain several of them, and each needs its own
+    // event id.
     this.#recordOnce(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
-      text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${source}`,
+      text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${revisionSuffix}`,
     });
   }
 
-  /** What is known of the time of this member's newest revision. See {@link newestWrite}. */
+  /** The time range in which this member's newest revision was written. See {@link newestWrite}. */
   get newestWrite(): ReturnType<typeof newestWrite> {
-    return newestWrite(this.dependencies.store.spans, this.#applied.position.revision);
+    return newestWrite(this.dependencies.store.spans, this.#appliedStatus.position.revision);
   }
 
   healingWaits(why: string): void {
@@ -145,7 +149,8 @@ export class Timeline {
     const query = parseJsonOrEmpty<TimelineQuery>(json);
     const ownClusterId = hexId(this.options.clusterId);
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
-    // Only members name the cluster. Events from another process must be passed on to the other members.
+    // Only queries from members carry a cluster id. Events from other processes must be forwarded to the
+    // other members.
     if (query.clusterId === undefined && query.told !== undefined)
       this.#exchange.broadcast({ events: query.told });
     if (query.revisions !== undefined) this.#recordRevision();
@@ -157,13 +162,13 @@ export class Timeline {
    * numbers.
    */
   applied({ position, condition }: AppliedStatus): void {
-    const before = this.#applied;
-    this.#applied = { position, condition };
-    const isRecorder = this.#leading?.seen !== undefined;
-    if (this.#leading !== undefined && !isRecorder) this.#recordRevision();
-    const isCompacted = position.compactRevision > before.position.compactRevision;
-    const haveAlarmsChanged = condition.alarms.length !== before.condition.alarms.length;
-    if (!(isCompacted || haveAlarmsChanged) || !isRecorder) return;
+    const previousStatus = this.#appliedStatus;
+    this.#appliedStatus = { position, condition };
+    const isCaughtUpLeader = this.#leaderState?.seen !== undefined;
+    if (this.#leaderState !== undefined && !isCaughtUpLeader) this.#recordRevision();
+    const isCompacted = position.compactRevision > previousStatus.position.compactRevision;
+    const haveAlarmsChanged = condition.alarms.length !== previousStatus.condition.alarms.length;
+    if (!(isCompacted || haveAlarmsChanged) || !isCaughtUpLeader) return;
     if (isCompacted)
       this.#countInSummary(
         "compaction",
@@ -175,54 +180,55 @@ export class Timeline {
 
   /** Called after a snapshot has replaced the state. The changes in a snapshot are not recorded as events. */
   replaced({ position, condition }: AppliedStatus): void {
-    this.#applied = { position, condition };
+    this.#appliedStatus = { position, condition };
     this.#hasCaughtUp = false;
   }
 
   membershipApplied(membership: Membership): void {
     const { memberId } = this.options;
-    const before = this.#membership;
+    const previousMembership = this.#membership;
     this.#membership = membership;
     this.#exchange.setPeers(membership.members.map(({ id }) => id).filter((id) => id !== memberId));
-    if (this.#leading === undefined && !this.#hasCaughtUp) return;
+    if (this.#leaderState === undefined && !this.#hasCaughtUp) return;
     const events = membershipEvents(
-      before,
+      previousMembership,
       membership,
       this.dependencies.wallClock(),
-      this.#applied.position.term,
+      this.#appliedStatus.position.term,
     );
     if (events.length > 0) this.#exchange.broadcast({ events });
   }
 
   leadershipChanged({ term, leader }: { readonly term: Term; readonly leader: MemberId | undefined }): void {
-    const before = this.#leadership;
-    if (term === before?.term && leader === before.leader) return;
+    const previousLeadership = this.#leadership;
+    if (term === previousLeadership?.term && leader === previousLeadership.leader) return;
     const { memberId, name } = this.options;
     this.#recordRevision();
     this.#leadership = { term, leader };
-    this.#leading = undefined;
-    this.#presence.clear();
-    const leaderless = this.#leaderless;
+    this.#leaderState = undefined;
+    this.#memberResponsiveness.clear();
+    const leaderlessPeriod = this.#leaderlessPeriod;
     if (leader === undefined) {
-      this.#leaderless ??= {
+      this.#leaderlessPeriod ??= {
         since: this.dependencies.wallClock(),
-        term: before?.term ?? term,
-        formerLeader: before?.leader,
+        term: previousLeadership?.term ?? term,
+        formerLeader: previousLeadership?.leader,
       };
       return;
     }
-    this.#leaderless = undefined;
+    this.#leaderlessPeriod = undefined;
     this.#hasCaughtUp = false;
-    if (leaderless?.isRecorded && leaderless.term === term)
+    if (leaderlessPeriod?.isRecorded && leaderlessPeriod.term === term)
       this.#recordToggle(`leader/${term}`, false, {
         kind: "leader-elected",
-        text: `${name} has found the leader ${this.#name(leader)} again`,
+        text: `${name} has found the leader ${this.#memberName(leader)} again`,
         memberId: hexId(leader),
       });
     if (leader !== memberId) return;
     this.#recordLeader(term, leader);
-    // Its log ends with the empty entry of its term.
-    this.#leading = { after: this.dependencies.raft().last.index - 1 };
+    // A new leader's log ends with the empty entry of its own term, so the entry before is the last one of
+    // earlier terms.
+    this.#leaderState = { after: this.dependencies.raft().last.index - 1 };
     this.#recordRevision();
   }
 
@@ -232,35 +238,36 @@ export class Timeline {
    */
   get unresponsiveMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
-    const unresponsive = [...this.#presence].filter(([, { isResponsive: responses }]) => !responses);
+    const unresponsive = [...this.#memberResponsiveness].filter(([, { isResponsive }]) => !isResponsive);
     return Object.fromEntries(unresponsive.map(([member, { since }]) => [hexId(member), now - since]));
   }
 
   /** Called twice a second. */
   tick(): void {
     const raft = this.dependencies.raft();
-    const at = this.dependencies.clock.now();
-    // After a pause, this process doesn't know yet what has happened meanwhile.
-    if (at - this.#lastTick.at > OUTAGE_MS_MIN) this.#steadySince = at;
-    const isAtEnd = raft.commit < raft.last.index || raft.commit === this.#lastTick.commit;
-    if (raft.leader !== undefined && raft.commit > 0 && raft.applied >= raft.commit && isAtEnd)
+    const now = this.dependencies.clock.now();
+    // If this process was paused, it doesn't know yet what happened meanwhile, so it records no outages for a
+    // while.
+    if (now - this.#lastTick.at > OUTAGE_MS_MIN) this.#runningWithoutPauseSince = now;
+    const knowsLatestCommit = raft.commit < raft.last.index || raft.commit === this.#lastTick.commit;
+    if (raft.leader !== undefined && raft.commit > 0 && raft.applied >= raft.commit && knowsLatestCommit)
       this.#hasCaughtUp = true;
-    this.#lastTick = { at, commit: raft.commit };
-    const isLeaderless = this.#leaderless !== undefined;
+    this.#lastTick = { at: now, commit: raft.commit };
+    const isLeaderless = this.#leaderlessPeriod !== undefined;
     this.#exchange.tick(isLeaderless);
     this.#recordRevision();
-    if (at - this.#steadySince < OUTAGE_MS_MIN) return this.#presence.clear();
+    if (now - this.#runningWithoutPauseSince < OUTAGE_MS_MIN) return this.#memberResponsiveness.clear();
     this.#recordLeaderLoss();
-    if (this.#leading?.seen !== undefined) this.#recordAlarms();
-    if (this.#leading !== undefined)
+    if (this.#leaderState?.seen !== undefined) this.#recordAlarms();
+    if (this.#leaderState !== undefined)
       for (const peer of raft.peers) this.#recordPresence(peer.member, isPeerResponsive(peer));
     else if (isLeaderless)
       for (const { id } of this.#membership.members)
         this.#recordPresence(id, this.#exchange.isResponsive(id));
-    if (this.#leading !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
+    if (this.#leaderState !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
   }
 
-  #name(member: MemberId): string {
+  #memberName(member: MemberId): string {
     return member === this.options.memberId ? this.options.name : memberNameOrId(this.#membership, member);
   }
 
@@ -269,10 +276,13 @@ export class Timeline {
   }
 
   #recordOnce(id: string, event: EventFields): void {
-    if (!this.dependencies.store.events.some((known) => known.id === id)) this.#record(id, event);
+    if (!this.dependencies.store.events.some((storedEvent) => storedEvent.id === id)) this.#record(id, event);
   }
 
-  /** Records that `subject` is on or off now, unless the timeline says so already. */
+  /**
+   * Records an event for an on/off condition, such as an alarm, unless the timeline already shows the
+   * condition in that state.
+   */
   #recordToggle(subject: string, isOn: boolean, event: EventFields, time?: number): void {
     const lastToggle = this.dependencies.store.lastToggle(subject);
     if ((lastToggle % 2 === 1) !== isOn) this.#record(`${subject}/${lastToggle + 1}`, event, time);
@@ -281,47 +291,47 @@ export class Timeline {
   #recordLeader(term: Term, leader: MemberId): void {
     this.#recordOnce(`elected/${term}`, {
       kind: "leader-elected",
-      text: `${this.#name(leader)} is the leader of term ${term}`,
+      text: `${this.#memberName(leader)} is the leader of term ${term}`,
       memberId: hexId(leader),
     });
   }
 
   #recordLeaderLoss(): void {
-    const leaderless = this.#leaderless;
-    if (leaderless === undefined || leaderless.isRecorded || !this.#membership.isBootstrapped) return;
-    if (this.dependencies.wallClock() - leaderless.since < OUTAGE_MS_MIN) return;
-    leaderless.isRecorded = true;
+    const leaderlessPeriod = this.#leaderlessPeriod;
+    if (leaderlessPeriod === undefined || leaderlessPeriod.isRecorded || !this.#membership.isBootstrapped) return;
+    if (this.dependencies.wallClock() - leaderlessPeriod.since < OUTAGE_MS_MIN) return;
+    leaderlessPeriod.isRecorded = true;
     const { memberId, name } = this.options;
-    const { formerLeader: of } = leaderless;
+    const { formerLeader } = leaderlessPeriod;
     let problem: string;
-    if (of === undefined) problem = "finds no leader";
-    else if (of === memberId) problem = "has lost the leadership, and nobody has it";
-    else problem = `has lost the leader ${this.#name(of)}, and finds no other`;
+    if (formerLeader === undefined) problem = "finds no leader";
+    else if (formerLeader === memberId) problem = "has lost the leadership, and nobody has it";
+    else problem = `has lost the leader ${this.#memberName(formerLeader)}, and finds no other`;
     this.#recordToggle(
-      `leader/${leaderless.term}`,
+      `leader/${leaderlessPeriod.term}`,
       true,
-      { kind: "leader-lost", text: `${name} ${problem}`, memberId: hexId(of ?? memberId) },
-      leaderless.since,
+      { kind: "leader-lost", text: `${name} ${problem}`, memberId: hexId(formerLeader ?? memberId) },
+      leaderlessPeriod.since,
     );
   }
 
   #recordPresence(member: MemberId, isResponsive: boolean | undefined): void {
     if (isResponsive === undefined || (!isResponsive && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
-    if (this.#presence.get(member)?.isResponsive !== isResponsive)
-      this.#presence.set(member, { isResponsive, since: now });
-    const presence = this.#presence.get(member)!;
-    const isLeader = this.#leading !== undefined;
-    // Only the leader records its view again after another member has contradicted it. Otherwise two members
-    // that see different things would correct each other for ever.
+    if (this.#memberResponsiveness.get(member)?.isResponsive !== isResponsive)
+      this.#memberResponsiveness.set(member, { isResponsive, since: now });
+    const presence = this.#memberResponsiveness.get(member)!;
+    const isLeader = this.#leaderState !== undefined;
+    // Only the leader records its observation again after another member has recorded the opposite. Otherwise
+    // two members that disagree would correct each other for ever.
     if ((presence.isRecorded && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
-    const name = this.#name(member);
+    const name = this.#memberName(member);
     const memberId = hexId(member);
     // A member without a leader may itself be the one that is cut off.
-    const down = isLeader ? `${name} is down` : `${name} doesn't answer ${this.options.name}`;
+    const downText = isLeader ? `${name} is down` : `${name} doesn't answer ${this.options.name}`;
     const event = isResponsive
       ? ({ kind: "member-back", text: `${name} is back` } as const)
-      : ({ kind: "member-down", text: down } as const);
+      : ({ kind: "member-down", text: downText } as const);
     this.#recordToggle(
       `presence/${memberId}`,
       !isResponsive,
@@ -332,35 +342,36 @@ export class Timeline {
   }
 
   /**
-   * Whether a member has started, so that one that was just added isn't reported as down. It publishes its
-   * name and addresses when it starts, but healing gives it both before.
+   * Whether a member has ever started, so that a newly added member isn't reported as down. A member normally
+   * publishes its name and addresses at its first start. That alone is no proof, because self-healing sets
+   * them in advance.
    */
   #hasStarted(member: MemberId): boolean {
     const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
-    const find = (prefix: string): EventRecord | undefined =>
+    const findEvent = (prefix: string): EventRecord | undefined =>
       this.dependencies.store.events.find(({ id }) => id.startsWith(prefix));
     if (name === "") return false;
-    const added = find(`added/${hexId(member)}`);
-    if (added === undefined || find(`started/${hexId(member)}/`) !== undefined) return true;
-    return clientUrls.length > 0 && this.dependencies.wallClock() - added.time >= STARTUP_GRACE_MS;
+    const addedEvent = findEvent(`added/${hexId(member)}`);
+    if (addedEvent === undefined || findEvent(`started/${hexId(member)}/`) !== undefined) return true;
+    return clientUrls.length > 0 && this.dependencies.wallClock() - addedEvent.time >= STARTUP_GRACE_MS;
   }
 
   #recordAlarms(): void {
-    const active = new Map(
-      this.#applied.condition.alarms.map((alarm) => [
+    const activeAlarms = new Map(
+      this.#appliedStatus.condition.alarms.map((alarm) => [
         `alarm/${ALARM_NAMES[alarm.type]}/${hexId(alarm.memberId)}`,
         alarm,
       ]),
     );
-    for (const [subject, { type, memberId }] of active) {
-      const whose = memberId === 0n ? "" : ` for ${this.#name(memberId as MemberId)}`;
-      const text = `alarm ${ALARM_NAMES[type]} was raised${whose}: ${ALARM_EFFECTS[type]}`;
+    for (const [subject, { type, memberId }] of activeAlarms) {
+      const memberSuffix = memberId === 0n ? "" : ` for ${this.#memberName(memberId as MemberId)}`;
+      const text = `alarm ${ALARM_NAMES[type]} was raised${memberSuffix}: ${ALARM_EFFECTS[type]}`;
       this.#recordToggle(subject, true, { kind: "alarm-raised", text, memberId: hexId(memberId) });
     }
-    const raised = this.dependencies.store.events.filter(({ kind }) => kind === "alarm-raised");
-    const ended = new Map(raised.map((event) => [event.id.slice(0, event.id.lastIndexOf("/")), event]));
-    for (const [subject, { text, memberId }] of ended)
-      if (!active.has(subject))
+    const raisedEvents = this.dependencies.store.events.filter(({ kind }) => kind === "alarm-raised");
+    const raisedEventBySubject = new Map(raisedEvents.map((event) => [event.id.slice(0, event.id.lastIndexOf("/")), event]));
+    for (const [subject, { text, memberId }] of raisedEventBySubject)
+      if (!activeAlarms.has(subject))
         this.#recordToggle(subject, false, {
           kind: "alarm-cleared",
           text: text.replace("raised", "cleared").replace(/: [^:]*$/, ""),
@@ -368,7 +379,7 @@ export class Timeline {
         });
   }
 
-  /** Counts an occurrence of something that may happen often, in one summary event. */
+  /** Counts one occurrence of a frequent event, such as a compaction, in a shared summary event. */
   #countInSummary(name: string, kind: EventKind, text: string): void {
     const now = this.dependencies.wallClock();
     const id = aggregatedEventId(name, now);
@@ -377,23 +388,26 @@ export class Timeline {
     if (summary?.text === text) return;
     // The occurrence with the latest `until` gives the summary its text.
     const until = Math.max(now, (summary?.until ?? 0) + 1);
-    const counter = `term ${this.#leadership?.term}`;
-    const counts = { [counter]: (summary?.counts?.[counter] ?? 0) + 1 };
+    const counterKey = `term ${this.#leadership?.term}`;
+    const counts = { [counterKey]: (summary?.counts?.[counterKey] ?? 0) + 1 };
     this.#record(id, { kind, text, until, counts }, now);
   }
 
-  /** Records the time of the revisions since the last call. Only the leader knows when a revision is new. */
+  /**
+   * Records the time range of the revisions that were written since the last call. Only the leader does this,
+   * because only it knows that a revision is new.
+   */
   #recordRevision(): void {
-    const leading = this.#leading;
-    const { index, revision } = this.#applied.position;
-    if (leading === undefined || index < leading.after) return;
-    const { seen } = leading;
+    const leaderState = this.#leaderState;
+    const { index, revision } = this.#appliedStatus.position;
+    if (leaderState === undefined || index < leaderState.after) return;
+    const { seen: lastObservation } = leaderState;
     const time = this.dependencies.wallClock();
-    leading.seen = { revision, time };
-    if (revision <= (seen?.revision ?? this.dependencies.store.spans.at(-1)?.[1] ?? 0)) return;
+    leaderState.seen = { revision, time };
+    if (revision <= (lastObservation?.revision ?? this.dependencies.store.spans.at(-1)?.[1] ?? 0)) return;
     this.#exchange.broadcast({
       spans: [
-        seen === undefined ? [revision, revision, 0, time] : [seen.revision + 1, revision, seen.time, time],
+        lastObservation === undefined ? [revision, revision, 0, time] : [lastObservation.revision + 1, revision, lastObservation.time, time],
       ],
     });
   }

@@ -3,14 +3,14 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { FeedSpan } from "@quorate/wire";
 
 export interface FeedPositionBatcherOptions {
-  /** How long a span may wait for the next one, in milliseconds. */
+  /** How long a position update may be delayed in order to merge it with later ones, in milliseconds. */
   readonly delayMs: number;
 }
 
 /**
- * Batches the feed for fan-outs without watchers. That feed only tells them the position of the store, which
- * is not urgent. So several spans are published as one. Call `flush` before publishing anything that must
- * come after them.
+ * Batches the position updates for watch fan-outs that have no watchers. Such fan-outs get only the store's
+ * revision, which is not urgent, so several updates are published as one. Call `flush` before publishing
+ * anything that must follow these updates.
  */
 export class FeedPositionBatcher {
   #span: FeedSpan | undefined;
@@ -25,7 +25,9 @@ export class FeedPositionBatcher {
     },
   ) {}
 
-  /** @param span Must begin where the last one ended. */
+  /**
+   * @param span A range of revisions. It must begin where the previously added span ended.
+   */
   add(span: FeedSpan, traces?: RevisionTraces): void {
     traces?.forEach((traceparent, revision) => (this.#traces ??= new Map()).set(revision, traceparent));
     this.#span = { ...span, prevRevision: (this.#span ?? span).prevRevision };

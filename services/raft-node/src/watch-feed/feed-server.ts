@@ -33,24 +33,30 @@ import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
 /**
- * How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second
- * at the latest.
+ * How long the member keeps publishing watch events after the last request for them, in milliseconds.
+ * Fan-outs renew their request at least once a second.
  */
-const INTEREST_TTL_MS = 4000;
+const FEED_SUBSCRIPTION_TTL_MS = 4000;
 /**
- * How long a batch without events may wait for the next one, in milliseconds. A fan-out that gets its first
- * watcher sends a request, which ends the wait.
+ * How long a position update without events may be delayed in order to merge it with later ones, in
+ * milliseconds. A fan-out that gets its first watcher sends a request, which flushes the update.
  */
 const POSITION_DELAY_MS = 50;
-/** Reads of history that may wait at once. Further ones get no response, and fan-outs send them again. */
+/**
+ * The maximum number of history reads in progress. Further requests get no response, and the fan-outs retry
+ * them.
+ */
 const HISTORY_READS_MAX = 64;
 /**
- * How long the publisher of event subjects may be unresponsive before another fan-out is elected. Publishers
- * ask again every second.
+ * One fan-out is elected to publish events on NATS subjects. If it is unresponsive for this long, another
+ * fan-out is elected. The publisher renews its election every second.
  */
 const PUBLISHER_TTL_MS = 3000;
-/** Every candidate sends a request within this many milliseconds: they ask every second. */
-const PUBLISHER_REQUEST_MS = 1500;
+/**
+ * The time within which every candidate for publisher sends an election request. Candidates send one every
+ * second.
+ */
+const ELECTION_REQUEST_INTERVAL_MS_MAX = 1500;
 /**
  * A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s.
  */
@@ -76,16 +82,18 @@ export interface FeedServerDependencies {
   readonly storeStatusReport?: (report: StatusReport) => void;
 }
 
-interface PendingHistory {
+interface PendingHistoryRead {
   readonly reply: string;
   readonly requestedAt: number;
   readonly span: Span | undefined;
+  /** True if a linearizable read was requested, but Raft has refused to confirm it. */
   isUnconfirmed: boolean;
 }
 
 /**
- * Serves watch fan-outs. They get the feed of applied events while one of them asks for it, and the history.
- * On the leader it also elects the fan-out that publishes event subjects.
+ * Serves the watch fan-outs. It publishes the feed (the stream of applied events) while any fan-out requests
+ * it, and answers reads of past events. On the leader it also elects the fan-out that publishes events on
+ * NATS subjects.
  *
  * Each request for the feed is answered with the current position. The position is never ahead of the
  * published feed, because the applier reports the events of a batch before the new position, and delayed
@@ -96,25 +104,28 @@ export class FeedServer {
   readonly #election: PublisherElection;
   readonly #positionBatcher: FeedPositionBatcher;
   /** Reads that wait for the applier, oldest first. */
-  readonly #pendingHistories = new Map<number, PendingHistory>();
-  /** The trace of a sampled request in the next batch. Fan-outs add the delivery to it. */
+  readonly #pendingHistoryReads = new Map<number, PendingHistoryRead>();
+  /**
+   * The trace context of a sampled request in the next batch of events. Fan-outs add spans for the delivery
+   * to that trace.
+   */
   nextTrace: TraceContext | undefined;
   #nextHistoryId = 1;
   #publishedRevision = 0 as Revision;
   readonly #subscribers: FeedSubscribers;
   #mode: FeedMode = "off";
-  #expiry: Timer | undefined;
-  #hasWarned = false;
+  #modeExpiryTimer: Timer | undefined;
+  #hasWarnedOfMalformedRequest = false;
 
   constructor(
     private readonly options: FeedServerOptions,
     private readonly dependencies: FeedServerDependencies,
   ) {
     this.#subscribers = new FeedSubscribers(dependencies.subjects.feed(options.memberId));
-    this.#election = new PublisherElection({ ttlMs: PUBLISHER_TTL_MS, requestMs: PUBLISHER_REQUEST_MS });
+    this.#election = new PublisherElection({ ttlMs: PUBLISHER_TTL_MS, requestMs: ELECTION_REQUEST_INTERVAL_MS_MAX });
     this.#positionBatcher = new FeedPositionBatcher(
       { delayMs: POSITION_DELAY_MS },
-      { clock: dependencies.clock, publish: (span, traces) => this.#publishBare(span, traces) },
+      { clock: dependencies.clock, publish: (span, traces) => this.#publishPositionOnly(span, traces) },
     );
   }
 
@@ -122,7 +133,7 @@ export class FeedServer {
     const { memberId } = this.options;
     const { transport, subjects } = this.dependencies;
     this.#subscriptions = [
-      transport.subscribe(subjects.node(memberId, "feed"), (message) => this.#renew(message)),
+      transport.subscribe(subjects.node(memberId, "feed"), (message) => this.#renewFeedSubscription(message)),
       transport.subscribe(subjects.node(memberId, "history"), (message) =>
         this.#handleHistoryRequest(message),
       ),
@@ -133,19 +144,19 @@ export class FeedServer {
   close(): void {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#subscriptions = [];
-    this.#expiry?.cancel();
+    this.#modeExpiryTimer?.cancel();
     this.#positionBatcher.clear();
-    this.#pendingHistories.clear();
+    this.#pendingHistoryReads.clear();
   }
 
   handleReport(report: FeedReport): void {
     if (report.kind === "feed") return this.#publishFeed(report);
-    const pending = this.#pendingHistories.get(report.id);
-    if (pending === undefined) return;
-    this.#pendingHistories.delete(report.id);
-    pending.span?.end();
-    const bytes = pending.isUnconfirmed ? unconfirmedHistory(report.bytes) : report.bytes;
-    this.dependencies.transport.publish(pending.reply, bytes, { lasting: true });
+    const pendingRead = this.#pendingHistoryReads.get(report.id);
+    if (pendingRead === undefined) return;
+    this.#pendingHistoryReads.delete(report.id);
+    pendingRead.span?.end();
+    const bytes = pendingRead.isUnconfirmed ? unconfirmedHistory(report.bytes) : report.bytes;
+    this.dependencies.transport.publish(pendingRead.reply, bytes, { lasting: true });
   }
 
   #publishFeed({ span, batch, withoutPrevious, traces }: Extract<FeedReport, { kind: "feed" }>): void {
@@ -156,16 +167,16 @@ export class FeedServer {
     const { withEvents, withoutEvents } = this.#subscribers.subjects(now);
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
-      // The applier may have encoded this batch before it knew what the fan-outs want. Watchers then read the
-      // events from history.
-      const isEnough =
+      // The applier may have encoded this batch before it learned that the fan-outs want events or previous
+      // values. Then only the position is published, and watchers read the events from history.
+      const hasRequestedContent =
         batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
-      this.#publish(subject, isEnough ? batch : encodeBareBatch(span, traces), headers);
+      this.#publish(subject, hasRequestedContent ? batch : encodeBareBatch(span, traces), headers);
     }
     if (withoutEvents.length > 0) this.#positionBatcher.add(span, traces);
   }
 
-  #publishBare(span: FeedSpan, traces: RevisionTraces | undefined): void {
+  #publishPositionOnly(span: FeedSpan, traces: RevisionTraces | undefined): void {
     const { withoutEvents } = this.#subscribers.subjects(this.dependencies.clock.now());
     const batch = encodeBareBatch(span, traces);
     for (const subject of withoutEvents) this.#publish(subject, batch, undefined);
@@ -175,25 +186,26 @@ export class FeedServer {
     this.dependencies.transport.publish(subject, batch, { lasting: true, headers });
   }
 
-  #renew({ payload, reply }: InboundMessage): void {
+  #renewFeedSubscription({ payload, reply }: InboundMessage): void {
     const { clock, transport, view } = this.dependencies;
     const { clusterId, memberId } = this.options;
     const now = clock.now();
-    const until = now + INTEREST_TTL_MS;
+    const expiresAt = now + FEED_SUBSCRIPTION_TTL_MS;
     // A request that can't be decoded counts as one without events, which costs least.
     const {
-      events = false,
+      events: wantsEvents = false,
       withoutPrev = false,
       ownSubject = "",
-      note,
-      presence,
+      note: statusReport,
+      presence: presenceReport,
     } = tryDecode(decodeFeedRequest, payload) ?? {};
-    if (presence !== undefined)
-      return this.dependencies.storeStatusReport?.({ ...presence, kind: "presence" });
-    if (note !== undefined) this.dependencies.storeStatusReport?.({ ...note, kind: "fanout" });
-    // Before this fan-out may get events, which come after the delayed positions.
+    if (presenceReport !== undefined)
+      return this.dependencies.storeStatusReport?.({ ...presenceReport, kind: "presence" });
+    if (statusReport !== undefined) this.dependencies.storeStatusReport?.({ ...statusReport, kind: "fanout" });
+    // Publish the delayed position updates first, because they must precede any events that this fan-out gets
+    // from now on.
     this.#positionBatcher.flush();
-    const atOwnSubject = this.#subscribers.renew(ownSubject, events, now, until, !withoutPrev);
+    const usesOwnSubject = this.#subscribers.renew(ownSubject, wantsEvents, now, expiresAt, !withoutPrev);
     this.#setMode();
     if (reply === undefined) return;
     const { raft, position, condition } = view();
@@ -211,21 +223,21 @@ export class FeedServer {
         compactRevision,
         isAuthEnabled: condition.isAuthEnabled,
         authVersion: condition.authVersion,
-        atOwnSubject,
+        atOwnSubject: usesOwnSubject,
         leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
       }),
     );
   }
 
-  /** Tells the applier the most that any fan-out wants. */
+  /** Tells the applier the most detailed feed mode that any fan-out currently requests. */
   #setMode(): void {
     const { clock, applier } = this.dependencies;
     const now = clock.now();
     const { mode, until } = this.#subscribers.requiredMode(now);
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
-    this.#expiry?.cancel();
-    this.#expiry = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#setMode());
+    this.#modeExpiryTimer?.cancel();
+    this.#modeExpiryTimer = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#setMode());
   }
 
   #handleElectionRequest({ payload, reply }: InboundMessage): void {
@@ -246,44 +258,45 @@ export class FeedServer {
 
   #handleHistoryRequest({ payload, reply, headers }: InboundMessage): void {
     const now = this.dependencies.clock.now();
-    for (const [id, { requestedAt: askedAt, span }] of this.#pendingHistories) {
-      if (now - askedAt < HISTORY_TIMEOUT_MS) break;
-      this.#pendingHistories.delete(id); // the applier could not answer
+    for (const [id, { requestedAt, span }] of this.#pendingHistoryReads) {
+      if (now - requestedAt < HISTORY_TIMEOUT_MS) break;
+      this.#pendingHistoryReads.delete(id); // the applier could not answer
       span?.end();
     }
-    if (reply === undefined || this.#pendingHistories.size >= HISTORY_READS_MAX) return;
+    if (reply === undefined || this.#pendingHistoryReads.size >= HISTORY_READS_MAX) return;
     const request = new Uint8Array(payload);
     let linearizable: true | undefined;
     try {
       ({ linearizable } = decodeHistoryRequest(request));
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      if (!this.#hasWarned)
+      if (!this.#hasWarnedOfMalformedRequest)
         this.dependencies.logger.warn("cannot send history to a fan-out", { why: error.message });
-      this.#hasWarned = true;
+      this.#hasWarnedOfMalformedRequest = true;
       return;
     }
     const id = this.#nextHistoryId;
     this.#nextHistoryId += 1;
-    const pending = { reply, requestedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
-    this.#pendingHistories.set(id, pending);
+    const pendingRead = { reply, requestedAt: now, span: this.#startHistorySpan(headers), isUnconfirmed: false };
+    this.#pendingHistoryReads.set(id, pendingRead);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
     const respond = (bytes: Uint8Array): void => {
-      pending.isUnconfirmed = decodeNodeResponse(bytes).kind === "refused";
+      pendingRead.isUnconfirmed = decodeNodeResponse(bytes).kind === "refused";
       applier.tell({ kind: "history", id, request });
     };
-    // A request without reads is answered when this member has applied the read index.
-    const noReads = encodeReadRequest({ reads: [], serializable: false });
+    // An empty linearizable read serves as a barrier: it is answered once this member has applied the read
+    // index.
+    const emptyReadRequest = encodeReadRequest({ reads: [], serializable: false });
     raft.tell({
       kind: "read",
       serializable: false,
-      request: noReads,
+      request: emptyReadRequest,
       requester: { respond, span: undefined },
     });
   }
 
-  #historySpan(headers: Headers | undefined): Span | undefined {
+  #startHistorySpan(headers: Headers | undefined): Span | undefined {
     const { tracer } = this.dependencies;
     if (!tracer.enabled || headers === undefined) return undefined;
     return tracer.startSpan("raft-node history", traceContextOf(headers), undefined, { kind: "server" });

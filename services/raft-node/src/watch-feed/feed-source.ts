@@ -33,7 +33,10 @@ type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
  */
 export const FEED_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Encodes events for watch fan-outs, in the applier: a feed batch for each applied batch, and history. */
+/**
+ * Runs in the applier thread, and encodes events for the watch fan-outs: one feed batch for each applied
+ * batch, and past events on request.
+ */
 export class FeedSource {
   mode: FeedMode = "off";
   readonly #historyRequests = new Deque<HistoryMessage>();
@@ -54,12 +57,13 @@ export class FeedSource {
   }
 
   /**
-   * Encodes the batch once for all fan-outs and watchers.
+   * Encodes the events of an applied batch, once for all fan-outs and watchers.
    *
-   * @returns The reports on the events of `applied`, which were applied since `before`.
+   * @returns The feed report for the events in `applied`, or no report if the feed is off or nothing has
+   *   changed.
    */
   encodeBatch(
-    before: AppliedPosition,
+    positionBeforeBatch: AppliedPosition,
     applied: AppliedEvents,
     term: Term,
     traces?: RevisionTraces,
@@ -68,14 +72,14 @@ export class FeedSource {
     const { position, auth } = this.dependencies.state.stateMachine;
     const { revision, compactRevision } = position;
     const authVersion = authVersionOf(auth);
-    const isSame = revision === before.revision && compactRevision === before.compactRevision;
-    if (isSame && authVersion === this.#authVersion) return [];
+    const areRevisionsUnchanged = revision === positionBeforeBatch.revision && compactRevision === positionBeforeBatch.compactRevision;
+    if (areRevisionsUnchanged && authVersion === this.#authVersion) return [];
     this.#authVersion = authVersion;
-    const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
-    const withEvents = this.hasEvents ? this.#encodeWithEvents(span, applied, traces) : undefined;
+    const span = { prevRevision: positionBeforeBatch.revision, revision, compactRevision, term, authVersion };
+    const batchWithEvents = this.hasEvents ? this.#encodeWithEvents(span, applied, traces) : undefined;
     const batch =
-      withEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(before, span, applied, traces) : undefined);
-    const withoutPrevious = withEvents !== undefined && this.mode === "events";
+      batchWithEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(positionBeforeBatch, span, applied, traces) : undefined);
+    const withoutPrevious = batchWithEvents !== undefined && this.mode === "events";
     return [{ kind: "feed", span, batch, withoutPrevious, traces }];
   }
 
@@ -109,14 +113,17 @@ export class FeedSource {
     }
   }
 
-  /** Encodes a batch without its events. The watchers that it may concern read them as history. */
+  /**
+   * Encodes a batch with only the changed key prefixes instead of its events. The affected watchers read the
+   * events from history.
+   */
   #encodeWithoutEvents(
-    before: AppliedPosition,
+    positionBeforeBatch: AppliedPosition,
     span: FeedSpan,
     { changedPrefixes }: AppliedEvents,
     traces: RevisionTraces | undefined,
   ): Uint8Array {
-    this.dependencies.retainedHistory.retain(before);
+    this.dependencies.retainedHistory.retain(positionBeforeBatch);
     return encodeFeedBatch(
       { ...span, bare: true, changedPrefixes: changedPrefixes.map(binaryStringToBytes), traces },
       [],
@@ -128,27 +135,27 @@ export class FeedSource {
   }
 
   /**
-   * Answers the oldest request.
+   * Answers the oldest queued history request.
    *
-   * @returns Whether there are more.
+   * @returns Whether more requests are queued.
    */
   serveNextHistoryRequest(): boolean {
-    const next = this.#historyRequests.shift();
-    if (next === undefined) return false;
-    const { state, reports, retainedHistory: kept } = this.dependencies;
+    const message = this.#historyRequests.shift();
+    if (message === undefined) return false;
+    const { state, reports, retainedHistory } = this.dependencies;
     const { stateMachine } = state;
     try {
-      const request = decodeHistoryRequest(next.request);
+      const request = decodeHistoryRequest(message.request);
       const users = request.withUsers ? this.#users.encode(stateMachine.auth) : undefined;
       const { position } = stateMachine;
-      const compactRevision = (request.wasSynced && kept.read(request.from.main)) ?? position.compactRevision;
+      const compactRevision = (request.wasSynced && retainedHistory.read(request.from.main)) ?? position.compactRevision;
       const store = {
         ...stateMachine.current,
         compactRevision,
         repeatedChanges: stateMachine.repeatedChanges,
       };
       const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
-      reports.tell({ kind: "history-answer", id: next.id, bytes });
+      reports.tell({ kind: "history-answer", id: message.id, bytes });
     } catch (error) {
       // The fan-out gets no response, and asks again.
       reportResponseFailure(reports, "a part of history", error);
@@ -158,8 +165,8 @@ export class FeedSource {
 }
 
 /**
- * The users and roles for fan-outs, which check tokens but no passwords. Encoded once for each state, because
- * fan-outs ask every second.
+ * Encodes the users and roles for the watch fan-outs, without password hashes, because fan-outs check only
+ * tokens. The result is cached until the auth state changes, because fan-outs request it every second.
  */
 export class EncodedUsers {
   #state: AuthState | undefined;

@@ -3,47 +3,48 @@ import { isAllowedReplySubject } from "@quorate/wire";
 import type { FeedMode } from "../messages/applier-messages";
 
 /**
- * The most fan-outs that get the feed on a subject of their own. Further ones share one subject, and the
- * broker makes the copies.
+ * The maximum number of fan-outs that get the event feed on a NATS subject of their own. Further fan-outs
+ * share one subject, and the broker copies the messages.
  */
 const OWN_SUBJECTS_MAX = 8;
 
 /** What the fan-outs on one subject have asked for, and until when. */
-interface Interest {
-  /** Until when the feed is sent to the subject. */
+interface FeedSubscription {
+  /** Until when any messages are published on the subject. */
   readonly until: Instant;
-  /** Until when the feed has events. */
+  /** Until when the published messages include events, and not only positions. */
   readonly eventsUntil: Instant;
-  /** Until when the events have previous key-values. */
+  /** Until when the events include the previous key-values. */
   readonly previousUntil: Instant;
 }
 
-const MODES = [
+const EXPIRY_FIELD_BY_MODE = [
   ["full", "previousUntil"],
   ["events", "eventsUntil"],
   ["bare", "until"],
 ] as const;
 
-/** Where the feed has to be sent. */
+/** The NATS subjects on which the event feed must be published. */
 export interface FeedSubjects {
   readonly withEvents: readonly string[];
   readonly withoutEvents: readonly string[];
 }
 
 /**
- * Where the feed of a member goes. A fan-out gets it at a subject of its own, which may take a direct
- * connection, or at the subject that all fan-outs share. Fan-outs without watchers get no events.
+ * Tracks the fan-outs that subscribe to this member's event feed. A fan-out gets the feed either on a NATS
+ * subject of its own, which may use a direct connection, or on the subject that all fan-outs share. Fan-outs
+ * without watchers get only positions.
  */
 export class FeedSubscribers {
-  readonly #interests = new Map<string, Interest>();
+  readonly #subscriptionsBySubject = new Map<string, FeedSubscription>();
 
   constructor(private readonly sharedSubject: string) {}
 
   /**
-   * Adds a fan-out, or renews its interest.
+   * Adds a fan-out's subscription, or renews it.
    *
-   * @param ownSubject Its own subject, if it has named one.
-   * @returns False if it has to read the shared subject.
+   * @param ownSubject The fan-out's own subject, or "" if it has named none.
+   * @returns False if the fan-out must use the shared subject.
    */
   renew(
     ownSubject: string,
@@ -53,23 +54,23 @@ export class FeedSubscribers {
     wantsPrevious = true,
   ): boolean {
     this.#dropExpired(now);
-    const hasCapacity = this.#interests.has(ownSubject) || this.#interests.size < OWN_SUBJECTS_MAX;
-    const isOwn = ownSubject !== "" && isAllowedReplySubject(ownSubject) && hasCapacity;
-    const subject = isOwn ? ownSubject : this.sharedSubject;
-    const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#interests.get(subject) ?? {};
-    this.#interests.set(subject, {
+    const hasCapacity = this.#subscriptionsBySubject.has(ownSubject) || this.#subscriptionsBySubject.size < OWN_SUBJECTS_MAX;
+    const usesOwnSubject = ownSubject !== "" && isAllowedReplySubject(ownSubject) && hasCapacity;
+    const subject = usesOwnSubject ? ownSubject : this.sharedSubject;
+    const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#subscriptionsBySubject.get(subject) ?? {};
+    this.#subscriptionsBySubject.set(subject, {
       until,
       eventsUntil: wantsEvents ? until : eventsUntil,
       previousUntil: wantsEvents && wantsPrevious ? until : previousUntil,
     });
-    return isOwn;
+    return usesOwnSubject;
   }
 
-  /** Returns the fullest feed mode that any fan-out wants, and until when. */
+  /** Returns the most detailed feed mode that any fan-out requests, and when that request expires. */
   requiredMode(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
-    for (const [mode, field] of MODES) {
+    for (const [mode, expiryField] of EXPIRY_FIELD_BY_MODE) {
       let until = -Infinity;
-      for (const interest of this.#interests.values()) until = Math.max(until, interest[field]);
+      for (const subscription of this.#subscriptionsBySubject.values()) until = Math.max(until, subscription[expiryField]);
       if (until > now) return { mode, until };
     }
     return { mode: "off", until: Infinity };
@@ -79,16 +80,16 @@ export class FeedSubscribers {
     this.#dropExpired(now);
     const withEvents: string[] = [];
     const withoutEvents: string[] = [];
-    for (const [subject, { eventsUntil }] of this.#interests)
+    for (const [subject, { eventsUntil }] of this.#subscriptionsBySubject)
       (eventsUntil > now ? withEvents : withoutEvents).push(subject);
     return { withEvents, withoutEvents };
   }
 
   wantsPrevious(subject: string, now: Instant): boolean {
-    return (this.#interests.get(subject)?.previousUntil ?? -Infinity) > now;
+    return (this.#subscriptionsBySubject.get(subject)?.previousUntil ?? -Infinity) > now;
   }
 
   #dropExpired(now: Instant): void {
-    for (const [subject, { until }] of this.#interests) if (until <= now) this.#interests.delete(subject);
+    for (const [subject, { until }] of this.#subscriptionsBySubject) if (until <= now) this.#subscriptionsBySubject.delete(subject);
   }
 }

@@ -16,32 +16,32 @@ import {
   type HistoryRequest,
 } from "@quorate/wire";
 
-/** Limit for the events of one read, even if the request allows more. */
-const PART_BYTES_MAX = 1024 * 1024;
+/** The maximum size of the events in one history response, even if the request allows more. */
+const HISTORY_RESPONSE_BYTES_MAX = 1024 * 1024;
 /** Memory that an event takes in addition to its key and values. */
-const EVENT_BYTES = 100;
+const EVENT_OVERHEAD_BYTES = 100;
 
 /**
- * The time budget of one read or feed batch, by the cost estimates below. In practice it keeps the applier
- * busy for about 20 ms. `history.bench.ts` measures these costs.
+ * The time budget for one history read or one batch of watch events, measured by the cost estimates below. In
+ * practice this budget keeps the applier busy for about 20 ms. `history.bench.ts` measures the costs.
  */
-const MICROSECONDS_MAX = 12_000;
+const TIME_BUDGET_MICROSECONDS = 12_000;
 const EVENT_MICROSECONDS = 1;
 const LOOKUP_MICROSECONDS = 4;
 /**
- * The bytes of an event that is read but not sent take time too. Those of other events have a limit of their
- * own.
+ * The estimated read speed for events that are read but not sent. Events that are sent need no such estimate,
+ * because a size limit applies to them.
  */
 const SKIPPED_BYTES_PER_MICROSECOND = 512;
-/** More events never fit into one message, whatever their size. */
-export const FEED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
+/** The maximum number of events in one message, whatever their size. It follows from the time budget. */
+export const FEED_EVENTS_MAX = TIME_BUDGET_MICROSECONDS / EVENT_MICROSECONDS;
 
 /**
- * Returns the events of the requested ranges from a given position on, as an encoded HistoryResponse. It
- * holds whole revisions, or a part of a revision that is larger than the limit. It may have no events
- * although more follow, because the time for reading is limited too.
+ * Returns the events of the requested key ranges from a given position on, as an encoded HistoryResponse. The
+ * response holds whole revisions, or part of a revision that exceeds the size limit. It may be empty although
+ * more events follow, because the reading time is limited too.
  *
- * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
+ * @param auth The auth version, and the encoded users and roles if the fan-out has requested them.
  */
 export function encodeHistory(
   store: EventStore & { readonly revision: Revision },
@@ -51,47 +51,46 @@ export function encodeHistory(
   const { view, revision, compactRevision } = store;
   const { from, withPrevious } = request;
   if (from.main < compactRevision) return encodeHistoryCompacted(revision, compactRevision);
-  const head = { revision, compactRevision, fromSub: from.sub, ...auth };
-  if (from.main > revision) return encodeHistoryEvents({ ...head, next: from }, []);
-  const meter = new EventMeter(view, withPrevious ? compactRevision : undefined);
-  const bytesMax = Math.min(request.bytesMax, PART_BYTES_MAX);
+  const responseHeader = { revision, compactRevision, fromSub: from.sub, ...auth };
+  if (from.main > revision) return encodeHistoryEvents({ ...responseHeader, next: from }, []);
+  const meter = new EventCostMeter(view, withPrevious ? compactRevision : undefined);
+  const bytesMax = Math.min(request.bytesMax, HISTORY_RESPONSE_BYTES_MAX);
   const events: Event[] = [];
   /** The last revision to read. The remainder of a partly sent revision is returned alone. */
-  const last = from.sub > 0 ? from.main : revision;
-  let next = { main: (last + 1) as Revision, sub: 0 };
-  let isFirst = true;
-  for (const { event, isInRanges: isWanted } of readRangeEvents(
+  const lastRevision = from.sub > 0 ? from.main : revision;
+  let resumePosition = { main: (lastRevision + 1) as Revision, sub: 0 };
+  let isFirstEvent = true;
+  for (const { event, isInRanges } of readRangeEvents(
     store,
     from,
     request.ranges,
     meter.addScannedRows,
   )) {
     const { main, sub } = event;
-    if (main > last) break;
-    if (isWanted) meter.add(event);
+    if (main > lastRevision) break;
+    if (isInRanges) meter.add(event);
     else meter.skip(event);
-    // A response must make progress. So it ends before a revision only if that isn't the first, and within
-    // one only after a known sub revision.
-    const mayEnd = main > from.main || sub > from.sub;
-    if (!isFirst && mayEnd && meter.exceeds(bytesMax)) {
-      next = main > from.main ? { main, sub: 0 } : { main, sub };
+    // A response must make progress. So it may end only at an event that lies after the requested start
+    // position.
+    const mayEndHere = main > from.main || sub > from.sub;
+    if (!isFirstEvent && mayEndHere && meter.exceeds(bytesMax)) {
+      resumePosition = main > from.main ? { main, sub: 0 } : { main, sub };
       while (main > from.main && events.at(-1)?.main === main) events.pop();
       break;
     }
-    isFirst = false;
-    if (isWanted) events.push(event);
+    isFirstEvent = false;
+    if (isInRanges) events.push(event);
   }
   const feedEvents = withPrevious
     ? withPreviousValues(view, events, compactRevision)
     : withoutPreviousValues(events);
-  return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, feedEvents);
+  return encodeHistoryEvents({ ...responseHeader, next: resumePosition, skipped: meter.skipped }, feedEvents);
 }
 
 /**
- * Whether these events, with the versions that they superseded, fit into one message without delaying the
- * applier.
+ * Whether these events, with their previous values, fit into one message without delaying the applier.
  *
- * @param compactRevision `undefined`: they are sent without these versions.
+ * @param compactRevision `undefined` if the events are sent without previous values.
  */
 export function fitsFeed(
   view: ReadView,
@@ -99,7 +98,7 @@ export function fitsFeed(
   compactRevision: Revision | undefined,
   bytesMax: number,
 ): boolean {
-  const meter = new EventMeter(view, compactRevision);
+  const meter = new EventCostMeter(view, compactRevision);
   for (const event of events) {
     meter.add(event);
     if (meter.exceeds(bytesMax)) return false;
@@ -107,15 +106,15 @@ export function fitsFeed(
   return true;
 }
 
-/** Returns each event with the version that it superseded, if that is still known. */
+/** Pairs each event with the key's previous value, if that value is still known. */
 export function withPreviousValues(
   view: ReadView,
   events: readonly Event[],
   compactRevision: Revision,
   supersededRows?: ApplyResult["supersededRows"],
 ): EventWithPrevious[] {
-  const previous = previousKeyValues(view, events, compactRevision, supersededRows);
-  return events.map((event, index) => ({ event, prevKv: previous[index] }));
+  const previousKvs = previousKeyValues(view, events, compactRevision, supersededRows);
+  return events.map((event, index) => ({ event, prevKv: previousKvs[index] }));
 }
 
 export function withoutPreviousValues(events: readonly Event[]): EventWithPrevious[] {
@@ -123,13 +122,15 @@ export function withoutPreviousValues(events: readonly Event[]): EventWithPrevio
 }
 
 /** Adds up the cost of sending events: memory, and time of the applier. */
-class EventMeter {
+class EventCostMeter {
   /** The events and rows that were read, but aren't sent. */
   skipped = 0;
   #bytes = 0;
   #microseconds = 0;
 
-  /** @param compactRevision Absent: the events are sent without the versions that they superseded. */
+  /**
+   * @param compactRevision `undefined` if the events are sent without previous values.
+   */
   constructor(
     private readonly view: ReadView,
     private readonly compactRevision: Revision | undefined,
@@ -137,11 +138,12 @@ class EventMeter {
 
   add(event: Event): void {
     const { kv, supersededRevision, historyBytes } = event;
-    this.#bytes += EVENT_BYTES + kv.key.length + kv.value.length;
+    this.#bytes += EVENT_OVERHEAD_BYTES + kv.key.length + kv.value.length;
     this.#microseconds += EVENT_MICROSECONDS;
     if (this.compactRevision === undefined || supersededRevision === 0) return;
     this.#microseconds += LOOKUP_MICROSECONDS;
-    // A stored event may lack the size. The second change of a key within a revision always does.
+    // A stored event may not record the size of the previous value, which is then looked up. That is always
+    // so for the second change of a key within one revision.
     this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }
@@ -160,6 +162,6 @@ class EventMeter {
   };
 
   exceeds(bytesMax: number): boolean {
-    return this.#bytes > bytesMax || this.#microseconds > MICROSECONDS_MAX;
+    return this.#bytes > bytesMax || this.#microseconds > TIME_BUDGET_MICROSECONDS;
   }
 }

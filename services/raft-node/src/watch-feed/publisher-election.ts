@@ -5,26 +5,30 @@ import type { PublisherElectionResponse, PublisherElectionRequest } from "@quora
 type SourceId = PublisherElectionRequest["source"];
 
 /**
- * Elects the fan-out that publishes event subjects: the first one that asks, for as long as it keeps asking.
- * Only the leader's election counts, so one fan-out publishes at a time, except while two nodes believe that
- * they lead. A new leader keeps the current publisher. It elects another one only after the current publisher
- * has had time to ask; otherwise both would publish.
+ * Elects the watch fan-out that publishes events on NATS subjects. The first fan-out to ask is elected, and
+ * stays elected while it keeps asking. Only the Raft leader holds this election, so there is one publisher at
+ * a time, except while two members both believe that they lead. A new leader waits until the current
+ * publisher has had time to ask before it elects another fan-out. Otherwise both would publish.
  *
- * The published revision outlives a publisher and a leader, and the next publisher goes on after it.
+ * The last published revision is remembered across changes of publisher and leader, and the next publisher
+ * continues after it.
  */
 export class PublisherElection {
   #term = 0 as Term;
   #publisher: SourceId | undefined;
   #expiresAt = -Infinity;
-  /** From this time on, in this term, a fan-out that was not the publisher may be elected. */
+  /**
+   * The time from which any fan-out may be elected in this term. Before that time, only the current publisher
+   * is accepted.
+   */
   #openToAllFrom = -Infinity;
-  #published = 0 as Revision;
+  #publishedRevision = 0 as Revision;
 
   constructor(
     private readonly options: {
       /** How long a publisher that does not ask again stays elected, in milliseconds. */
       readonly ttlMs: number;
-      /** Every fan-out asks within this many milliseconds. */
+      /** The maximum interval between two election requests of a fan-out, in milliseconds. */
       readonly requestMs: number;
     },
   ) {}
@@ -36,19 +40,19 @@ export class PublisherElection {
    * @param now A monotonic time in milliseconds.
    */
   handleRequest(
-    { source, published, holds }: PublisherElectionRequest,
+    { source: fanoutId, published: publishedRevision, holds: isCurrentPublisher }: PublisherElectionRequest,
     term: Term,
     now: number,
   ): PublisherElectionResponse {
-    if (published > this.#published) this.#published = published;
+    if (publishedRevision > this.#publishedRevision) this.#publishedRevision = publishedRevision;
     if (this.#term !== term) {
       this.#term = term;
       this.#publisher = undefined;
       this.#openToAllFrom = now + this.options.requestMs;
     }
-    if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = source;
-    if (this.#publisher === undefined && (holds || now >= this.#openToAllFrom)) this.#publisher = source;
-    if (this.#publisher === source) this.#expiresAt = now + this.options.ttlMs;
-    return { holder: this.#publisher, published: this.#published };
+    if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = fanoutId;
+    if (this.#publisher === undefined && (isCurrentPublisher || now >= this.#openToAllFrom)) this.#publisher = fanoutId;
+    if (this.#publisher === fanoutId) this.#expiresAt = now + this.options.ttlMs;
+    return { holder: this.#publisher, published: this.#publishedRevision };
   }
 }

@@ -3,8 +3,8 @@ import type { Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 
 /**
- * History is kept this many milliseconds after its batch, or after the last read of it. A fan-out begins to
- * read at once.
+ * How long a batch's history is protected from physical compaction after the batch was applied or last read,
+ * in milliseconds. A short time is enough, because a fan-out begins to read at once.
  */
 export const RETAIN_IDLE_MS = 2000;
 /** A slow watcher can delay the physical compaction by this many milliseconds at most. */
@@ -14,29 +14,29 @@ interface RetainedBatch {
   /** The position before the batch. */
   readonly before: Pick<AppliedPosition, "revision" | "compactRevision">;
   readonly at: number;
-  /** When a watcher last read a revision from this batch up to the next kept one. */
+  /** When a watcher last read a revision between this batch and the next retained batch. */
   readAt: number;
 }
 
 interface RetainedCompaction {
-  /** The compact revisions before and after it. */
+  /** The store's compact revision before and after this compaction. */
   readonly before: Revision;
   readonly after: Revision;
   readonly at: number;
 }
 
 /**
- * Keeps history for watchers that were up to date, so that a compaction doesn't cancel them. Only the
- * physical compaction waits: other readers see no difference. There are two reasons:
+ * Retains history for watchers that were up to date, so that a compaction doesn't cancel them. Only the
+ * physical deletion is delayed: other readers see the history as compacted. History is retained in two cases:
  *
- * - A batch was too large for the feed, so its watchers read it as history.
- * - The fan-out of this process has not passed a compaction yet. It follows the leader's feed, and may have
- *   missed a part of it.
+ * - A batch was too large to publish as live events, so its watchers read it from history.
+ * - The watch fan-out in this process has not yet reached the compaction's revision. It follows the leader's
+ * events, and may have missed some.
  */
 export class RetainedHistory {
   /**
-   * The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers,
-   * or there is none.
+   * The revision from which the watch fan-out in this process needs the history. `undefined` if there is no
+   * such fan-out, or it has no watchers.
    */
   neededFrom: Revision | undefined;
   /** The retained batches and compactions, both oldest first. */
@@ -49,17 +49,17 @@ export class RetainedHistory {
    * The revision up to which the physical compaction may delete rows. `undefined` if no history is retained.
    */
   get compactRevision(): Revision | undefined {
-    return minRevision(this.#oldestBatch()?.before.compactRevision, this.#oldestCompaction()?.before);
+    return minRevision(this.#pruneAndPeekBatch()?.before.compactRevision, this.#pruneAndPeekCompaction()?.before);
   }
 
   /** Called after each batch, with the compact revisions before and after it. */
-  applied(before: Revision, after: Revision): void {
-    if (after > before) this.#compactions.push({ before, after, at: this.clock.now() });
+  applied(oldCompactRevision: Revision, newCompactRevision: Revision): void {
+    if (newCompactRevision > oldCompactRevision) this.#compactions.push({ before: oldCompactRevision, after: newCompactRevision, at: this.clock.now() });
   }
 
-  retain(before: RetainedBatch["before"]): void {
-    this.#oldestBatch();
-    this.#batches.push({ before, at: this.clock.now(), readAt: -Infinity });
+  retain(positionBeforeBatch: RetainedBatch["before"]): void {
+    this.#pruneAndPeekBatch();
+    this.#batches.push({ before: positionBeforeBatch, at: this.clock.now(), readAt: -Infinity });
   }
 
   /**
@@ -68,40 +68,43 @@ export class RetainedHistory {
    * @returns The compact revision that applies to it, or `undefined` if that history isn't retained.
    */
   read(revision: Revision): Revision | undefined {
-    const before = this.#oldestBatch()?.before;
-    const isInBatch = before !== undefined && revision > before.revision;
+    const positionBeforeOldestBatch = this.#pruneAndPeekBatch()?.before;
+    const isInRetainedBatch = positionBeforeOldestBatch !== undefined && revision > positionBeforeOldestBatch.revision;
     this.#recordRead(revision);
     const retainedFrom = minRevision(
-      isInBatch ? before.compactRevision : undefined,
-      this.#oldestCompaction()?.before,
+      isInRetainedBatch ? positionBeforeOldestBatch.compactRevision : undefined,
+      this.#pruneAndPeekCompaction()?.before,
     );
     return retainedFrom !== undefined && revision >= retainedFrom ? retainedFrom : undefined;
   }
 
-  /** Called after a snapshot has replaced the state, which may lack the rows. */
+  /**
+   * Forgets all retained history. Called after a snapshot has replaced the state, because the new state may
+   * lack those rows.
+   */
   clear(): void {
     this.#batches.drain();
     this.#compactions.drain();
   }
 
   /**
-   * Marks the batch that a reader has reached as in use. Batches that it has passed may expire. Those ahead
-   * of it stay as long as its own, because they are dropped in order.
+   * Marks the batch that contains `revision` as in use. Earlier batches may then expire. Later batches stay
+   * at least as long as the marked batch, because batches are dropped in order.
    */
   #recordRead(revision: Revision): void {
-    let reached: RetainedBatch | undefined;
+    let reachedBatch: RetainedBatch | undefined;
     for (const batch of this.#batches) {
       if (revision <= batch.before.revision) break;
-      reached = batch;
+      reachedBatch = batch;
     }
-    if (reached !== undefined) reached.readAt = this.clock.now();
+    if (reachedBatch !== undefined) reachedBatch.readAt = this.clock.now();
   }
 
   /**
    * Returns the oldest retained compaction, after dropping those that the fan-out has passed or that have
    * expired.
    */
-  #oldestCompaction(): RetainedCompaction | undefined {
+  #pruneAndPeekCompaction(): RetainedCompaction | undefined {
     const { neededFrom = Infinity } = this;
     for (
       let compaction = this.#compactions.peek();
@@ -116,7 +119,7 @@ export class RetainedHistory {
   }
 
   /** Returns the oldest retained batch, after dropping those that have expired. */
-  #oldestBatch(): RetainedBatch | undefined {
+  #pruneAndPeekBatch(): RetainedBatch | undefined {
     const now = this.clock.now();
     for (let batch = this.#batches.peek(); batch !== undefined; batch = this.#batches.peek()) {
       if (now - batch.at < RETAIN_MS_MAX && now - Math.max(batch.at, batch.readAt) < RETAIN_IDLE_MS)

@@ -3,18 +3,18 @@ import type { Logger } from "@quorate/telemetry";
 import type { WitnessStores } from "@quorate/witness";
 
 /**
- * How often a deletion is attempted, which takes about ten minutes. A store that the witness has left may be
- * gone for good.
+ * The maximum number of attempts to delete an object, which take about ten minutes in all. The limit is
+ * needed because a former witness store may be gone for good.
  */
 const ATTEMPTS_MAX = 10;
 const BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 
 /**
- * Deletes the witness objects that the voters no longer use. An old image of a disk could otherwise claim
- * one, and lead with its old data.
+ * Deletes the tie-breaker objects in the witness store that the voters no longer use. Otherwise a member that
+ * starts from an old disk image could claim such an object, and lead with its old data.
  */
 export class FormerObjectCleaner {
-  readonly #attempts = new Map<string, { failures: number; nextAt: number }>();
+  readonly #deletionAttempts = new Map<string, { failures: number; nextAt: number }>();
 
   constructor(
     private readonly dependencies: {
@@ -24,16 +24,16 @@ export class FormerObjectCleaner {
     },
   ) {}
 
-  /** Call this only while no voter can need any of the objects. */
+  /** Deletes the objects with these keys. Call this only while no voter can need any of them. */
   delete(witnessKeys: readonly string[]): void {
     const { stores, clock, logger } = this.dependencies;
-    for (const witnessKey of this.#attempts.keys())
-      if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
+    for (const witnessKey of this.#deletionAttempts.keys())
+      if (!witnessKeys.includes(witnessKey)) this.#deletionAttempts.delete(witnessKey);
     for (const witnessKey of witnessKeys) {
-      const attempts = this.#attempts.get(witnessKey) ?? { failures: 0, nextAt: -Infinity };
+      const attempts = this.#deletionAttempts.get(witnessKey) ?? { failures: 0, nextAt: -Infinity };
       if (clock.now() < attempts.nextAt) continue;
       attempts.nextAt = Infinity;
-      this.#attempts.set(witnessKey, attempts);
+      this.#deletionAttempts.set(witnessKey, attempts);
       stores.delete(witnessKey).catch((error: unknown) => {
         attempts.failures += 1;
         if (attempts.failures < ATTEMPTS_MAX)

@@ -27,7 +27,7 @@ export interface NodeWitnessOptions {
   readonly address: string | undefined;
 }
 
-/** Opens the stores of a witness, and names its objects. */
+/** Opens witness stores, and generates names for the tie-breaker objects in them. */
 export interface WitnessAccess {
   readonly open: (address: string) => Promise<WitnessStore>;
   /** Returns a random name of letters and digits that no member has used before. */
@@ -49,38 +49,43 @@ export interface NodeWitnessDependencies {
 }
 
 /**
- * How many election timeouts a stop waits at most: once for a renewal before its leadership transfer, and
- * once for a claim afterwards.
+ * The maximum duration of each of the two waits in a graceful stop, in election timeouts. Before the
+ * leadership transfer, the member waits for a new witness object. After the transfer, it waits for the
+ * remaining voters to claim that object.
  */
 const STOP_WAIT_ELECTION_TIMEOUTS = 3;
 /**
- * How many election timeouts a new voter is unready at most. That is a little more than the longest wait for
- * a renewal.
+ * How long a new voter stays unready at most while it waits for a new witness object, in election timeouts.
+ * This is a little more than the longest delay before the leader creates such an object.
  */
 const RENEWAL_WAIT_ELECTION_TIMEOUTS = 70;
-const POLL_MS = 20;
+const STOP_CONSENT_POLL_MS = 20;
 /**
- * A UPS stops all machines at about the same time. So a voter waits this long before it lets the others
- * claim: they may stop too.
+ * How long a stopping voter waits before it lets the other voters claim the witness. They may be about to
+ * stop too, for example when a UPS shuts down all machines together.
  */
-const STOP_TOGETHER_MS = 500;
+const SIMULTANEOUS_STOP_WAIT_MS = 500;
 /**
- * A voter that can't use the store tells the others this often, and they believe it for three times as long.
+ * The interval at which a voter that can't use the witness store notifies the other voters. A notification is
+ * valid for three intervals.
  */
-const FAULT_REPORT_MS = 2000;
+const FAULT_REPORT_INTERVAL_MS = 2000;
 
 /**
- * The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a
- * cluster without a witness.
+ * Connects Raft to the witness, an external store that breaks the tie when exactly half of the voters are up.
+ * It does nothing in a cluster without a witness.
  */
 export class NodeWitness {
   readonly client: WitnessClient;
   readonly changes: WitnessChanges;
   readonly #stores: WitnessStores;
   readonly #messages: WitnessMessages;
-  readonly #formerObjects: FormerObjectCleaner;
-  readonly #notes: ProgressNotes;
-  /** Settles once this member has stopped, and has said so in its note if the stop was orderly. */
+  readonly #formerObjectCleaner: FormerObjectCleaner;
+  readonly #progressNotes: ProgressNotes;
+  /**
+   * Settles once this member has stopped. After a graceful stop, that includes recording the stop in the
+   * member's progress note in the witness store.
+   */
   stopped = Promise.resolve();
   #membership: Membership;
   #stopAnnouncedAt: number | undefined;
@@ -98,10 +103,10 @@ export class NodeWitness {
     this.#membership = dependencies.membership;
     this.#messages = new WitnessMessages(options, {
       ...dependencies,
-      respond: (question) => this.#respondToQuery(question),
+      respond: (query) => this.#respondToQuery(query),
     });
     this.client = new WitnessClient(options, { ...dependencies, stores });
-    this.#notes = new ProgressNotes(options.cluster, {
+    this.#progressNotes = new ProgressNotes(options.cluster, {
       ...dependencies,
       stores,
       latencyMs: () => this.client.latencyMs,
@@ -113,7 +118,7 @@ export class NodeWitness {
       messages: this.#messages,
       stores,
     });
-    this.#formerObjects = new FormerObjectCleaner({ ...dependencies, stores });
+    this.#formerObjectCleaner = new FormerObjectCleaner({ ...dependencies, stores });
   }
 
   /**
@@ -124,26 +129,29 @@ export class NodeWitness {
     const { address, failure: changeFailure } = this.changes;
     const { configuration } = this.#membership;
     if (address === "" || !isVoter(configuration, this.options.memberId)) return undefined;
-    const { witness: leading, leader } = this.dependencies.status();
+    const { witness: leaderWitnessState, leader } = this.dependencies.status();
     return computeWitnessStatus({
       address,
       configuration,
       hasLeader: leader !== undefined,
-      leading,
+      leading: leaderWitnessState,
       changeFailure,
-      observationOf: (object) => {
-        const observation = this.client.lastObservation(object);
+      observationOf: (witnessKey) => {
+        const observation = this.client.lastObservation(witnessKey);
         const peerFault = this.#peerFault;
         const isPeerFaultCurrent =
-          peerFault?.object === object && this.dependencies.clock.now() < peerFault.until;
-        const otherFault =
+          peerFault?.object === witnessKey && this.dependencies.clock.now() < peerFault.until;
+        const peerFaultReason =
           isPeerFaultCurrent && observation?.object?.kind === "open" ? peerFault.why : undefined;
-        return { ...observation, failure: this.#ownFailureAt(object) ?? otherFault };
+        return { ...observation, failure: this.#ownFailureAt(witnessKey) ?? peerFaultReason };
       },
     });
   }
 
-  /** The witness keys of the voters. A joint configuration may have two. */
+  /**
+   * The addresses of the voters' tie-breaker objects in the witness store. A joint configuration may have
+   * two.
+   */
   get witnessKeys(): string[] {
     return Object.values(pickWitnessKeys(this.#membership.configuration));
   }
@@ -153,33 +161,35 @@ export class NodeWitness {
   }
 
   /**
-   * Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not
-   * stop the other half then.
+   * Whether this member has just started or joined, and still waits for the leader to create a witness object
+   * that it could claim. Until then the member couldn't serve without the other half of the voters, so a
+   * rolling update must not stop them.
    */
   get awaitsRenewal(): boolean {
     const { status } = this;
-    if (!this.#isInUse || status === undefined) {
-      // A member that is ready stays so. Only a learner has its first vote still to come.
+    if (!this.#isWitnessInUse || status === undefined) {
+      // A voter that was ready never becomes unready for this reason. Only a learner may still have to wait,
+      // after its promotion.
       if (isVoter(this.#membership.configuration, this.options.memberId))
         this.#awaitsRenewalUntil = -Infinity;
       return false;
     }
-    const isLeftOut = status.half?.includes(hexId(this.options.memberId)) === false;
-    const isAwaited = isLeftOut || ["unknown", "changing", "none"].includes(status.state);
+    const isOutsideClaimingHalf = status.half?.includes(hexId(this.options.memberId)) === false;
+    const isRenewalNeeded = isOutsideClaimingHalf || ["unknown", "changing", "none"].includes(status.state);
     const now = this.dependencies.clock.now();
     this.#awaitsRenewalUntil ??= now + RENEWAL_WAIT_ELECTION_TIMEOUTS * this.options.electionTimeoutMs;
-    // A store that is down would keep this member from ever being ready.
-    if (!isAwaited || status.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
+    // Don't wait if the witness store is failing, or this member would never become ready.
+    if (!isRenewalNeeded || status.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
     return now < this.#awaitsRenewalUntil;
   }
 
   /** Returns why this member can't read the witness object, or write its progress note there. */
-  #ownFailureAt(object: string): string | undefined {
-    return this.client.lastObservation(object)?.failure ?? this.#notes.failureAt(object);
+  #ownFailureAt(witnessKey: string): string | undefined {
+    return this.client.lastObservation(witnessKey)?.failure ?? this.#progressNotes.failureAt(witnessKey);
   }
 
   /** Whether the voters have a witness object, or are about to get one. */
-  get #isInUse(): boolean {
+  get #isWitnessInUse(): boolean {
     const { witness, configuration } = this.#membership;
     return (witness?.address ?? "") !== "" && configuration.incoming.length % 2 === 0;
   }
@@ -190,11 +200,11 @@ export class NodeWitness {
   }
 
   #warnOfIgnoredFlag(): void {
-    const fromFlag = this.options.address;
-    const stored = this.#membership.witness?.address;
-    if (fromFlag !== undefined && stored !== undefined && fromFlag !== stored)
+    const flagAddress = this.options.address;
+    const storedAddress = this.#membership.witness?.address;
+    if (flagAddress !== undefined && storedAddress !== undefined && flagAddress !== storedAddress)
       this.dependencies.logger.warn("--witness has no effect, because the cluster has another setting", {
-        witness: stored || "none",
+        witness: storedAddress || "none",
         remedy: "Change the flag, or the cluster's setting with `quorate witness set`.",
       });
   }
@@ -203,72 +213,72 @@ export class NodeWitness {
     this.#messages.close();
     const close = (): void => this.#stores[Symbol.dispose]();
     if (this.#stopAnnouncedAt === undefined) close();
-    else this.stopped = this.#notes.writeLast().then(close);
+    else this.stopped = this.#progressNotes.writeLast().then(close);
   }
 
   tick(): void {
     this.changes.tick();
     const { witness } = this.#membership;
     if (witness === undefined) return;
-    this.#notes.tick(witness.formerObjects.at(-1));
+    this.#progressNotes.tick(witness.formerObjects.at(-1));
     this.#reportFault();
     if (mayDeleteFormerObjects(witness, this.dependencies.status()))
-      this.#formerObjects.delete(witness.formerObjects);
+      this.#formerObjectCleaner.delete(witness.formerObjects);
   }
 
   /**
-   * Reports to the other voters that this one can't use the witness's store. The cluster has no fault
-   * tolerance if any voter can't claim the witness, and each of them must report that.
+   * Notifies the other voters that this voter can't use the witness store. The cluster has no fault tolerance
+   * if any voter can't claim the witness, so every voter's status must show the fault.
    */
   #reportFault(): void {
-    const { incoming, incomingObject: object } = this.#membership.configuration;
+    const { incoming, incomingObject: witnessKey } = this.#membership.configuration;
     const { memberId } = this.options;
     const now = this.dependencies.clock.now();
-    if (object === undefined || now - this.#faultReportedAt < FAULT_REPORT_MS) return;
-    const isMissing = this.client.lastObservation(object)?.object?.kind === "missing";
-    const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
+    if (witnessKey === undefined || now - this.#faultReportedAt < FAULT_REPORT_INTERVAL_MS) return;
+    const isMissing = this.client.lastObservation(witnessKey)?.object?.kind === "missing";
+    const fault = this.#ownFailureAt(witnessKey) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
     this.#faultReportedAt = now;
     const why = `${memberNameOrId(this.#membership, memberId)} can't use the store (${fault})`;
     for (const voter of incoming)
       if (voter !== memberId)
-        void this.#messages.query(voter, { kind: "witness-fault", object, why }, FAULT_REPORT_MS);
+        void this.#messages.query(voter, { kind: "witness-fault", object: witnessKey, why }, FAULT_REPORT_INTERVAL_MS);
   }
 
   membershipApplied(membership: Membership): void {
-    const hasMoved = membership.witness?.address !== this.#membership.witness?.address;
+    const hasAddressChanged = membership.witness?.address !== this.#membership.witness?.address;
     this.#membership = membership;
-    if (hasMoved) this.#warnOfIgnoredFlag();
+    if (hasAddressChanged) this.#warnOfIgnoredFlag();
     this.client.setConfiguration(membership.configuration);
   }
 
-  /** Called as soon as this member is told to stop. From then on it claims nothing. */
+  /** Called as soon as this member is told to stop. From then on the member doesn't claim the witness. */
   announceStop(): void {
     this.#stopAnnouncedAt ??= this.dependencies.clock.now();
     this.dependencies.raft.tell({ kind: "member-stops", member: this.options.memberId });
   }
 
   /**
-   * Runs `transferLeadership`, and before and after it lets the other voters get ready to go on without this
-   * one.
+   * Prepares a graceful stop. Runs `transferLeadership`, and both before and after it waits until the other
+   * voters can continue without this member.
    */
   async leave(transferLeadership: () => Promise<void>): Promise<void> {
-    const leads = (): boolean => this.dependencies.status().role === "leader";
+    const isLeader = (): boolean => this.dependencies.status().role === "leader";
     const { clock } = this.dependencies;
     this.announceStop();
-    if (this.#isInUse)
-      await pause(Math.max(0, this.#stopAnnouncedAt! + STOP_TOGETHER_MS - clock.now()), clock);
-    await this.#awaitConsent();
-    const hasLed = leads();
+    if (this.#isWitnessInUse)
+      await pause(Math.max(0, this.#stopAnnouncedAt! + SIMULTANEOUS_STOP_WAIT_MS - clock.now()), clock);
+    await this.#awaitLeaderConsentToStop();
+    const wasLeader = isLeader();
     await transferLeadership();
-    if (hasLed && !leads()) await this.#awaitConsent();
+    if (wasLeader && !isLeader()) await this.#awaitLeaderConsentToStop();
   }
 
-  async #awaitConsent(): Promise<void> {
+  async #awaitLeaderConsentToStop(): Promise<void> {
     const { clock, status } = this.dependencies;
     const { memberId: member, electionTimeoutMs } = this.options;
     const deadline = clock.now() + STOP_WAIT_ELECTION_TIMEOUTS * electionTimeoutMs;
-    while (this.#isInUse && this.status !== undefined && clock.now() < deadline) {
+    while (this.#isWitnessInUse && this.status !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
       const response = await this.#messages.query(
@@ -277,14 +287,14 @@ export class NodeWitness {
         electionTimeoutMs,
       );
       if (response?.mayStop !== false) return;
-      await pause(POLL_MS, clock);
+      await pause(STOP_CONSENT_POLL_MS, clock);
     }
   }
 
   async #respondToQuery(query: WitnessQuery): Promise<WitnessResponse> {
     if (query.kind === "witness-stop") return { mayStop: this.#mayStop(query.member) };
     if (query.kind === "witness-fault") {
-      this.#peerFault = { ...query, until: this.dependencies.clock.now() + 3 * FAULT_REPORT_MS };
+      this.#peerFault = { ...query, until: this.dependencies.clock.now() + 3 * FAULT_REPORT_INTERVAL_MS };
       return {};
     }
     return await this.#stores

@@ -15,91 +15,96 @@ export interface ProgressNotesDependencies {
   readonly logger: Logger;
 }
 
-interface Attempt {
+interface NoteWriteAttempt {
   readonly at: number;
   readonly committed: EntryId;
   isRunning: boolean;
   failure: string | undefined;
 }
 
-/** How long a stop, or a start after it, waits for a note to be written. The store's writes may hang. */
-const NOTE_WAIT_MS = 2000;
+/**
+ * How long a stopping or restarted member waits for the write of its progress note. The limit is needed
+ * because writes to the witness store may hang.
+ */
+const NOTE_WRITE_TIMEOUT_MS = 2000;
 
 /** Resolves when a write has ended, with or without success, or has taken too long. */
 export function awaitNoteWrite(write: Promise<void>, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
-    const timer = clock.setTimer(NOTE_WAIT_MS, resolve);
-    const ended = (): void => {
+    const timer = clock.setTimer(NOTE_WRITE_TIMEOUT_MS, resolve);
+    const onWriteSettled = (): void => {
       timer.cancel();
       resolve();
     };
-    write.then(ended, ended);
+    write.then(onWriteSettled, onWriteSettled);
   });
 }
 
 /**
- * Writes this voter's progress notes to the witness. A note names the last committed entry, so that a voter
- * with older data can't claim the witness. See `notes.ts` of libs/witness.
+ * Writes this voter's progress notes to the witness store. A progress note records the voter's last committed
+ * entry, so that a voter with older data can't claim the witness. See `notes.ts` in libs/witness.
  */
 export class ProgressNotes {
-  /** The last attempt for each witness key. */
-  readonly #attempts = new Map<string, Attempt>();
-  readonly #writes = new Set<Promise<void>>();
+  /** The last attempt to write a progress note, for each witness object. */
+  readonly #attempts = new Map<string, NoteWriteAttempt>();
+  readonly #writesInFlight = new Set<Promise<void>>();
 
   constructor(
     private readonly cluster: ClusterIdentity,
     private readonly dependencies: ProgressNotesDependencies,
   ) {}
 
-  /** Why the last note could not be written. */
-  failureAt(object: string): string | undefined {
-    return this.#attempts.get(object)?.failure;
+  /** Returns why the last progress note for this witness object could not be written, if it failed. */
+  failureAt(witnessKey: string): string | undefined {
+    return this.#attempts.get(witnessKey)?.failure;
   }
 
   /**
-   * Writes the notes that are due.
+   * Writes the progress notes that are due.
    *
-   * @param former The witness key that the voters have given up last.
+   * @param formerWitnessKey The address of the witness object that the voters have most recently stopped
+   *   using.
    */
-  tick(former: string | undefined): void {
+  tick(formerWitnessKey: string | undefined): void {
     const status = this.dependencies.status();
-    // Until the change is finished, the former object isn't deleted, and an old disk image would read the
-    // notes there.
-    const objects = Object.values(pickWitnessKeys(status.configuration)).concat(
-      status.witness?.isChangeFinished === false ? (former ?? []) : [],
+    // The former witness object is deleted only when the change is finished. Until then it needs progress
+    // notes too, because a member that starts from an old disk image would read them there.
+    const witnessKeys = Object.values(pickWitnessKeys(status.configuration)).concat(
+      status.witness?.isChangeFinished === false ? (formerWitnessKey ?? []) : [],
     );
-    for (const object of this.#attempts.keys()) if (!objects.includes(object)) this.#attempts.delete(object);
-    const committed = entryForNextNote(status);
-    if (committed === undefined) return;
+    for (const witnessKey of this.#attempts.keys()) if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
+    const committedEntry = entryForNextNote(status);
+    if (committedEntry === undefined) return;
     const now = this.dependencies.clock.now();
-    for (const object of objects) {
-      const last = this.#attempts.get(object);
-      const isUnchanged = last?.failure === undefined && last?.committed.index === committed.index;
-      if (last === undefined || (!last.isRunning && now - last.at >= noteIntervalMs(status, isUnchanged)))
-        this.#write(object, committed, false);
+    for (const witnessKey of witnessKeys) {
+      const lastAttempt = this.#attempts.get(witnessKey);
+      const isUnchanged = lastAttempt?.failure === undefined && lastAttempt?.committed.index === committedEntry.index;
+      if (lastAttempt === undefined || (!lastAttempt.isRunning && now - lastAttempt.at >= noteIntervalMs(status, isUnchanged)))
+        this.#write(witnessKey, committedEntry, false);
     }
   }
 
   /**
-   * Writes the note that says that this member has stopped. Call it after Raft has stopped. Never rejects.
+   * Writes a final progress note, which records that this member has stopped. Call it after Raft has stopped.
+   * Never rejects.
    */
   async writeLast(): Promise<void> {
     const { clock, status } = this.dependencies;
     if (this.#attempts.size === 0) return;
     const write = async (): Promise<void> => {
-      await Promise.all(this.#writes); // an earlier note must not overtake this one
-      for (const object of this.#attempts.keys()) this.#write(object, status().committed, true);
-      await Promise.all(this.#writes);
+      await Promise.all(this.#writesInFlight); // an earlier note must not overtake this one
+      for (const witnessKey of this.#attempts.keys()) this.#write(witnessKey, status().committed, true);
+      await Promise.all(this.#writesInFlight);
     };
     await awaitNoteWrite(write(), clock);
   }
 
-  #write(object: string, committed: EntryId, isStopped: boolean): void {
+  #write(witnessKey: string, committed: EntryId, isStopped: boolean): void {
     const { stores, status, latencyMs, clock, wallClock, logger } = this.dependencies;
-    const attempt = { at: clock.now(), committed, isRunning: true, failure: this.failureAt(object) };
-    this.#attempts.set(object, attempt);
+    const attempt = { at: clock.now(), committed, isRunning: true, failure: this.failureAt(witnessKey) };
+    this.#attempts.set(witnessKey, attempt);
     const { memberId: member } = status();
-    const note = {
+    const progressNote = {
       ...this.cluster,
       member,
       committed,
@@ -107,9 +112,9 @@ export class ProgressNotes {
       writtenAt: wallClock(),
       latencyMs: latencyMs(),
     };
-    const { store: address } = splitObjectAddress(object);
-    const written: Promise<void> = stores
-      .useObject(object, (store, name, signal) => writeNote(store, name, note, signal))
+    const { store: address } = splitObjectAddress(witnessKey);
+    const writePromise: Promise<void> = stores
+      .useObject(witnessKey, (store, name, signal) => writeNote(store, name, progressNote, signal))
       .then(
         () => {
           if (attempt.failure !== undefined) logger.info("the witness takes writes again", { address });
@@ -127,8 +132,8 @@ export class ProgressNotes {
       )
       .finally(() => {
         attempt.isRunning = false;
-        this.#writes.delete(written);
+        this.#writesInFlight.delete(writePromise);
       });
-    this.#writes.add(written);
+    this.#writesInFlight.add(writePromise);
   }
 }

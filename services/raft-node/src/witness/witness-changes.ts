@@ -36,32 +36,47 @@ export interface WitnessChangesDependencies {
   readonly randomName: () => string;
 }
 
-/** "busy": nothing has failed, but the members or their leader are changing. */
-type Outcome = "done" | "busy" | { readonly failure: string };
+/**
+ * The outcome of a change of the witness. "busy" means that nothing has failed, but the membership or the
+ * leader is changing.
+ */
+type WitnessChangeOutcome = "done" | "busy" | { readonly failure: string };
 
-const TEST_TIMEOUT_MS = 60_000;
+const STORE_TEST_TIMEOUT_MS = 60_000;
 /** How long the leader waits for its own entries to be applied. */
 const APPLY_TIMEOUT_MS = 3000;
-/** A test costs some hundred requests, so it is repeated more slowly than a renewal. */
+/**
+ * The backoff after a failed change. Testing a witness store takes several hundred requests, so a test is
+ * retried more slowly than the mere creation of a new object (a renewal).
+ */
 const BACKOFF = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000, maxMs: 60_000 } };
 
 /** Sets, moves, renews and removes the witness while this member leads, one change at a time. */
 export class WitnessChanges {
   /** Why the last automatic change has failed. An operator's request gets its failure in the response. */
   failure: string | undefined;
-  #running: { readonly address: string; readonly outcome: Promise<Outcome> } | undefined;
-  /** The store and the voters of the last test that has passed, while their change isn't done. */
-  #tested: string | undefined;
-  /** A voter was down during the last test. It may be unable to write, so the next renewal tests again. */
+  #changeInProgress: { readonly address: string; readonly outcome: Promise<WitnessChangeOutcome> } | undefined;
+  /**
+   * The store address and voter list that last passed the store test. Kept until their change is done, so
+   * that a retry skips the test.
+   */
+  #testedStoreAndVoters: string | undefined;
+  /**
+   * True if a voter was down during the last test of the store. That voter may be unable to write, so the
+   * test is repeated before the next witness object is created.
+   */
   #hasUntestedVoters = false;
   /**
-   * A store that has failed its test in a way that rules it out. Only an operator's request tests it again.
+   * A witness store that the test has shown to be unsafe. It is tested again only at an operator's request.
    */
   #rejectedStore: { readonly address: string; readonly why: string } | undefined;
-  #failures = 0;
+  #consecutiveFailures = 0;
   #nextAttemptAt = -Infinity;
 
-  /** @param flagAddress The address of `--witness`. It counts until the cluster has a setting of its own. */
+  /**
+   * @param flagAddress The address from `--witness`. It applies until the cluster has stored a witness
+   *   setting of its own.
+   */
   constructor(
     private readonly flagAddress: string | undefined,
     private readonly dependencies: WitnessChangesDependencies,
@@ -73,7 +88,7 @@ export class WitnessChanges {
   }
 
   get isRunning(): boolean {
-    return this.#running !== undefined;
+    return this.#changeInProgress !== undefined;
   }
 
   /** Begins the change that is due, if any. See {@link planWitness} for `isHurried`. */
@@ -81,15 +96,16 @@ export class WitnessChanges {
     const { status, membership, clock } = this.dependencies;
     const { address } = this;
     if (address === "" || this.isRunning) return;
-    const plan = this.#isSettled()
+    const plan = this.#isStableLeader()
       ? planWitness(address, membership(), status().witness, isHurried)
       : undefined;
     if (plan === undefined) this.failure = undefined;
     else if (this.#rejectedStore?.address === address) this.failure = this.#rejectedStore.why;
-    // This is no failed attempt, so the change begins as soon as the others are back.
+    // This doesn't count as a failed attempt, so the change begins without backoff as soon as enough voters
+    // are back.
     else if (plan.needsObject && !this.#isMajority(responsiveVoters(status())))
       this.failure ??= "a new object needs a majority of the voters";
-    else if (clock.now() >= this.#nextAttemptAt) void this.#begin(plan);
+    else if (clock.now() >= this.#nextAttemptAt) void this.#beginChange(plan);
   }
 
   #isMajority(voters: readonly MemberId[]): boolean {
@@ -99,7 +115,8 @@ export class WitnessChanges {
   /**
    * Performs an operator's request to set or remove the witness.
    *
-   * @returns The response for the gateway, which repeats a request that Raft would refuse now.
+   * @returns The response for the gateway. If Raft can't accept the change now, this is a refusal that makes
+   *   the gateway retry.
    */
   async handleRequest(address: string): Promise<Uint8Array> {
     const outcome = await this.#performRequest(address);
@@ -110,12 +127,12 @@ export class WitnessChanges {
     return encodeResults([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
   }
 
-  async #performRequest(address: string): Promise<Outcome> {
+  async #performRequest(address: string): Promise<WitnessChangeOutcome> {
     const { status, membership } = this.dependencies;
     const failure = address === "" ? undefined : addressProblem(address);
     if (failure !== undefined) return { failure };
-    if (this.#running?.address === address) return await this.#running.outcome;
-    if (this.isRunning || !this.#isSettled()) return "busy";
+    if (this.#changeInProgress?.address === address) return await this.#changeInProgress.outcome;
+    if (this.isRunning || !this.#isStableLeader()) return "busy";
     const plan = planWitness(address, membership(), status().witness);
     if (plan === undefined)
       return address === this.address
@@ -129,91 +146,92 @@ export class WitnessChanges {
         failure:
           "without the witness, the voters that are up would be no majority. Start or remove the others first",
       };
-    return await this.#begin(plan);
+    return await this.#beginChange(plan);
   }
 
-  #isSettled(): boolean {
+  #isStableLeader(): boolean {
     const { role, established, transferee } = this.dependencies.status();
-    const { isBootstrapped: founded, configuration } = this.dependencies.membership();
-    return role === "leader" && established && transferee === undefined && founded && !isJoint(configuration);
+    const { isBootstrapped, configuration } = this.dependencies.membership();
+    return role === "leader" && established && transferee === undefined && isBootstrapped && !isJoint(configuration);
   }
 
-  #begin(plan: WitnessPlan): Promise<Outcome> {
+  #beginChange(plan: WitnessPlan): Promise<WitnessChangeOutcome> {
     const isCurrentAddress = plan.address === this.address;
-    const outcome = this.#change(plan)
+    const outcome = this.#applyPlan(plan)
       .catch((error: unknown) => {
-        if (isCurrentAddress) this.#failed(plan, error);
+        if (isCurrentAddress) this.#recordFailedChange(plan, error);
         return { failure: messageOf(error) };
       })
-      .finally(() => (this.#running = undefined));
-    this.#running = { address: plan.address, outcome };
+      .finally(() => (this.#changeInProgress = undefined));
+    this.#changeInProgress = { address: plan.address, outcome };
     return outcome;
   }
 
-  #failed({ address, needsTest }: WitnessPlan, error: unknown): void {
+  #recordFailedChange({ address, needsTest }: WitnessPlan, error: unknown): void {
     const { clock, logger } = this.dependencies;
     const why = messageOf(error);
     if (this.failure === undefined)
       logger.warn("can't give the voters an object of the witness", { address, why });
     this.failure = why;
-    this.#failures += 1;
-    // A store that fails only some races would pass one of many tests.
+    this.#consecutiveFailures += 1;
+    // Don't retry with this store: if it only sometimes lets two claims win, it would eventually pass the
+    // test by chance.
     if (error instanceof TwoWinnersError) this.#rejectedStore = { address, why };
-    const pauses = BACKOFF[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
-    this.#nextAttemptAt = clock.now() + backOffMs(pauses, this.#failures);
+    const backoff = BACKOFF[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
+    this.#nextAttemptAt = clock.now() + backOffMs(backoff, this.#consecutiveFailures);
   }
 
-  async #change({ address, needsTest, needsObject }: WitnessPlan): Promise<Outcome> {
+  async #applyPlan({ address, needsTest, needsObject }: WitnessPlan): Promise<WitnessChangeOutcome> {
     const { membership, logger } = this.dependencies;
     const storeAndVoters = (): string => `${address} ${membership().configuration.incoming.join()}`;
-    const planned = storeAndVoters();
-    if ((needsTest || this.#hasUntestedVoters) && address !== "" && this.#tested !== planned) {
-      await this.#test(address);
-      this.#tested = planned;
+    const plannedStoreAndVoters = storeAndVoters();
+    if ((needsTest || this.#hasUntestedVoters) && address !== "" && this.#testedStoreAndVoters !== plannedStoreAndVoters) {
+      await this.#testWitnessStore(address);
+      this.#testedStoreAndVoters = plannedStoreAndVoters;
     }
-    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so
-    // never provides fault tolerance.
+    // An operator may move the witness while half of the voters serve alone, so a requested move needs no
+    // majority. In that case the new object is claimed at once, and so never provides fault tolerance.
     const isRequestedMove = address !== this.address;
-    const object = needsObject ? await this.#create(address, !isRequestedMove) : undefined;
-    const change = { kind: "witness", address, ...(object && { object }) } as const;
-    const outcome = storeAndVoters() === planned ? await this.#propose(change) : "refused";
-    // After an unknown outcome the object stays. A joint configuration with a missing object would need a
-    // majority to end.
-    if (outcome === "refused" && object !== undefined)
-      this.dependencies.stores.delete(object).catch(() => undefined);
+    const witnessKey = needsObject ? await this.#createWitnessObject(address, !isRequestedMove) : undefined;
+    const change = { kind: "witness", address, ...(witnessKey && { object: witnessKey }) } as const;
+    const outcome = storeAndVoters() === plannedStoreAndVoters ? await this.#propose(change) : "refused";
+    // Delete the new object only after a definite refusal. After an unknown outcome the change may have been
+    // applied, and a joint configuration with a missing object would need a majority to end.
+    if (outcome === "refused" && witnessKey !== undefined)
+      this.dependencies.stores.delete(witnessKey).catch(() => undefined);
     if (outcome !== "applied") return "busy";
     let text = "the witness is renewed";
     if (address === "") text = "the witness is removed";
     else if (needsTest) text = "the witness is set";
     logger.info(text, { address });
     this.#rejectedStore = undefined;
-    this.#tested = undefined;
+    this.#testedStoreAndVoters = undefined;
     this.failure = undefined;
-    this.#failures = 0;
+    this.#consecutiveFailures = 0;
     this.#nextAttemptAt = -Infinity;
     return "done";
   }
 
-  async #test(address: string): Promise<void> {
+  async #testWitnessStore(address: string): Promise<void> {
     const { stores, status, membership } = this.dependencies;
-    const contenders = votersThatAreUp(status()).map((voter) => this.#contender(voter, address));
-    const prefix = `${this.#newName()}-test`;
+    const contenders = votersThatAreUp(status()).map((voter) => this.#createContender(voter, address));
+    const prefix = `${this.#newObjectName()}-test`;
     await stores.use(
       address,
       (store, signal) => testStore(store, prefix, contenders, signal),
-      TEST_TIMEOUT_MS,
+      STORE_TEST_TIMEOUT_MS,
     );
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
-  #contender(voter: MemberId, address: string): Contender {
+  #createContender(voter: MemberId, address: string): Contender {
     const { messages, membership } = this.dependencies;
     const name = memberNameOrId(membership(), voter);
     return {
       name,
-      contend: async (object, halves) => {
-        const question = { kind: "witness-race", object: objectAddress(address, object), halves } as const;
-        const response = await messages.query(voter, question, WITNESS_REQUEST_MS + 1000);
+      contend: async (objectName, halves) => {
+        const query = { kind: "witness-race", object: objectAddress(address, objectName), halves } as const;
+        const response = await messages.query(voter, query, WITNESS_REQUEST_MS + 1000);
         if (response?.contest !== undefined) return response.contest;
         throw new Error(
           response === undefined
@@ -230,32 +248,33 @@ export class WitnessChanges {
    * @param needsMajority A majority of the voters must see the object. If a network share isn't mounted at
    *   the leader, the object would otherwise be on the leader's own disk.
    */
-  async #create(address: string, needsMajority: boolean): Promise<string> {
+  async #createWitnessObject(address: string, needsMajority: boolean): Promise<string> {
     const { stores, status } = this.dependencies;
-    const name = this.#newName();
+    const name = this.#newObjectName();
     await stores.use(address, async (store, signal) => {
-      // Only the read shows whether it has worked: a request that was repeated finds its own object.
+      // Only reading the object back shows whether the creation worked, because a retried create request
+      // finds that its own object already exists.
       await store.create(name, signal);
       if ((await store.read(name, signal)).kind !== "open")
         throw new Error("the store doesn't return an object that was just created");
     });
-    const object = objectAddress(address, name);
-    if (!needsMajority) return object;
-    const up = responsiveVoters(status());
+    const witnessKey = objectAddress(address, name);
+    if (!needsMajority) return witnessKey;
+    const responsiveVoterIds = responsiveVoters(status());
     const faults = await Promise.all(
-      up.map((voter) => this.#checkVisibility(this.#contender(voter, address), name)),
+      responsiveVoterIds.map((voter) => this.#checkVisibility(this.#createContender(voter, address), name)),
     );
-    if (this.#isMajority(up.filter((_, index) => faults[index] === undefined))) return object;
-    stores.delete(object).catch(() => undefined);
+    if (this.#isMajority(responsiveVoterIds.filter((_, index) => faults[index] === undefined))) return witnessKey;
+    stores.delete(witnessKey).catch(() => undefined);
     throw new Error(faults.filter((why) => why !== undefined).join("; ") || "a voter has stopped answering");
   }
 
   #checkVisibility(voter: Contender, name: string): Promise<string | undefined> {
-    const unseen = `${voter.name} can't see the leader's new object. Check that the store is mounted and the same on all voters`;
-    return voter.contend(name, []).then(({ isMissing }) => (isMissing ? unseen : undefined), messageOf);
+    const notVisibleMessage = `${voter.name} can't see the leader's new object. Check that the store is mounted and the same on all voters`;
+    return voter.contend(name, []).then(({ isMissing }) => (isMissing ? notVisibleMessage : undefined), messageOf);
   }
 
-  #newName(): string {
+  #newObjectName(): string {
     const { membership, randomName } = this.dependencies;
     return `quorate-witness-${hexId(membership().clusterId)}-${randomName()}`;
   }

@@ -21,7 +21,8 @@ export interface WitnessObservation {
   /** The object's last known state. A failed request leaves it as it was. */
   readonly object?: StoredObject | undefined;
   /**
-   * An entry that a progress note calls committed, and that this member lacked. So it may not use the object.
+   * An entry that this member lacked, although another voter's progress note reports it as committed. The
+   * member must then not use the witness object.
    */
   readonly missed?: EntryId | undefined;
   /** Why the last request has failed. */
@@ -47,21 +48,22 @@ export interface WitnessClientDependencies {
   readonly logger: Logger;
 }
 
-type Outcome = Omit<WitnessObservation, "request">;
+type WitnessAccessOutcome = Omit<WitnessObservation, "request">;
 
 /** The latency of the store is the median of this many reads. */
-const LATENCY_READS = 5;
+const LATENCY_SAMPLE_COUNT = 5;
 
 /**
- * Reads and claims witness objects for Raft, unless a progress note forbids it, and remembers the results for
- * status reports.
+ * Reads and claims the witness's tie-breaker objects on behalf of Raft, and remembers the results for status
+ * reports. It doesn't claim an object if a voter's progress note shows that this member lacks a committed
+ * entry.
  */
 export class WitnessClient {
   readonly #observations = new Map<string, WitnessObservation>();
-  readonly #readsMs: number[] = [];
-  /** The highest latency in the voters' notes. */
-  #notedLatencyMs = 0;
-  #requests = 0;
+  readonly #recentReadLatenciesMs: number[] = [];
+  /** The highest latency to the witness store that any voter has reported in its progress note. */
+  #highestVoterLatencyMs = 0;
+  #requestCounter = 0;
 
   constructor(
     private readonly options: WitnessClientOptions,
@@ -69,7 +71,7 @@ export class WitnessClient {
   ) {}
 
   get latencyMs(): number {
-    return Math.round(this.#readsMs.toSorted((a, b) => a - b)[(this.#readsMs.length - 1) >> 1] ?? 0);
+    return Math.round(this.#recentReadLatenciesMs.toSorted((a, b) => a - b)[(this.#recentReadLatenciesMs.length - 1) >> 1] ?? 0);
   }
 
   lastObservation(witnessKey: string): WitnessObservation | undefined {
@@ -78,50 +80,49 @@ export class WitnessClient {
 
   setConfiguration({ incomingObject, outgoingObject }: Configuration): void {
     const { status, lacks, logger } = this.dependencies;
-    // A leader that has committed a change isn't deposed, so it should have every committed entry.
-    const { missed } = this.#observations.get(outgoingObject ?? "") ?? {};
-    if (missed !== undefined && status().role === "leader" && lacks(missed))
+    // A leader that has committed a configuration change has not been deposed, so it should have every
+    // committed entry.
+    const { missed: missingEntry } = this.#observations.get(outgoingObject ?? "") ?? {};
+    if (missingEntry !== undefined && status().role === "leader" && lacks(missingEntry))
       logger.error("the cluster serves without writes that the witness calls committed", {
-        missed,
+        missed: missingEntry,
         why: "the disks that had them have gone back in time, or a copy of this cluster uses the same witness",
       });
-    for (const object of this.#observations.keys())
-      if (object !== incomingObject && object !== outgoingObject) this.#observations.delete(object);
+    for (const witnessKey of this.#observations.keys())
+      if (witnessKey !== incomingObject && witnessKey !== outgoingObject) this.#observations.delete(witnessKey);
   }
 
-  /**
-   * Reads a witness object, or claims it for the voters in `half`, and gives Raft the result. This performs
-   * the effect `readOrClaim-witness`.
-   */
-  async readOrClaim(object: string, half: readonly MemberId[] | undefined): Promise<void> {
+  /** Reads a witness object, or claims it for the voters in `half`, and sends the result to Raft. */
+  async readOrClaim(witnessKey: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft, status, transport } = this.dependencies;
-    // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon
-    // tries again.
-    const isNewClaim = half !== undefined && this.lastObservation(object)?.object?.kind !== "claimed";
+    // Clients can't reach a member that has no broker connection, so its claim would only lock out the other
+    // half of the voters. Raft retries the claim soon.
+    const isNewClaim = half !== undefined && this.lastObservation(witnessKey)?.object?.kind !== "claimed";
     if (isNewClaim && transport.status !== "connected")
-      return raft.tell({ kind: "witness-answered", object, state: { kind: "unknown" } });
-    const request = (this.#requests += 1);
+      return raft.tell({ kind: "witness-answered", object: witnessKey, state: { kind: "unknown" } });
+    const requestNumber = (this.#requestCounter += 1);
     const { incoming, outgoing, outgoingObject } = status().configuration;
-    const voters = object === outgoingObject ? outgoing : incoming;
+    const voters = witnessKey === outgoingObject ? outgoing : incoming;
     const outcome = await stores
-      .useObject(object, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
-      .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
-    // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So
-    // notes from before a rollback of all disks don't forbid failovers for ever.
+      .useObject(witnessKey, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
+      .catch((error: unknown): WitnessAccessOutcome => ({ failure: messageOf(error) }));
+    // If a progress note forbids this member to use the object, Raft is told that the object is missing. That
+    // grants no vote, and makes a leader replace the object. So notes from before a rollback of all disks
+    // don't block failovers for ever.
     const state =
       outcome.missed === undefined ? (outcome.object ?? { kind: "unknown" }) : { kind: "missing" };
-    const waitMs = headStartMs(maxOf([this.latencyMs, this.#notedLatencyMs]));
+    const waitMs = headStartMs(maxOf([this.latencyMs, this.#highestVoterLatencyMs]));
     raft.tell({
       kind: "witness-answered",
-      object,
+      object: witnessKey,
       state: state as WitnessObjectState,
-      ...(this.#readsMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
+      ...(this.#recentReadLatenciesMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
     });
-    const before = this.#observations.get(object);
-    const isStaleResponse = request < (before?.request ?? 0) && outcome.object?.kind !== "claimed";
-    if (isStaleResponse || (before?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
-    this.#observations.set(object, { ...before, ...outcome, request });
-    this.#log(object, before, outcome);
+    const previousObservation = this.#observations.get(witnessKey);
+    const isStaleResponse = requestNumber < (previousObservation?.request ?? 0) && outcome.object?.kind !== "claimed";
+    if (isStaleResponse || (previousObservation?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
+    this.#observations.set(witnessKey, { ...previousObservation, ...outcome, request: requestNumber });
+    this.#logObservationChanges(witnessKey, previousObservation, outcome);
   }
 
   async #accessStore(
@@ -132,58 +133,58 @@ export class WitnessClient {
       half,
     }: { readonly voters: readonly MemberId[]; readonly half: readonly MemberId[] | undefined },
     signal: AbortSignal,
-  ): Promise<Outcome> {
+  ): Promise<WitnessAccessOutcome> {
     const { memberId: id, cluster } = this.options;
     const { lacks, clock } = this.dependencies;
-    const began = clock.now();
-    const [stored, allNotes] = await Promise.all([
+    const startedAt = clock.now();
+    const [storedObject, allNotes] = await Promise.all([
       store.read(name, signal),
       readNotes(store, name, voters, signal),
     ]);
-    if (this.#readsMs.unshift(clock.now() - began) > LATENCY_READS) this.#readsMs.pop();
-    const notes = allNotes.filter((note) => isSameCluster(note, cluster));
-    this.#notedLatencyMs = maxOf([0, ...notes.map(({ latencyMs }) => latencyMs)]);
-    const committedEntries = notes.map(({ committed }) => committed as EntryId);
-    const missed = forbiddingEntry(stored, committedEntries, { id, lacks });
-    if (missed !== undefined) return { object: stored, missed, failure: undefined };
-    // `quorate recover` relies on the note of a stop. So that note is withdrawn before this member can serve
-    // by a claim.
-    const ownStopNote = notes.find(({ member, isStopped }) => member === id && isStopped);
-    const mayServe = stored.kind === "claimed" ? stored.half.includes(id) : half !== undefined;
+    if (this.#recentReadLatenciesMs.unshift(clock.now() - startedAt) > LATENCY_SAMPLE_COUNT) this.#recentReadLatenciesMs.pop();
+    const progressNotes = allNotes.filter((note) => isSameCluster(note, cluster));
+    this.#highestVoterLatencyMs = maxOf([0, ...progressNotes.map(({ latencyMs }) => latencyMs)]);
+    const committedEntries = progressNotes.map(({ committed }) => committed as EntryId);
+    const missingEntry = forbiddingEntry(storedObject, committedEntries, { id, lacks });
+    if (missingEntry !== undefined) return { object: storedObject, missed: missingEntry, failure: undefined };
+    // `quorate recover` trusts a progress note that says that this member has stopped. So that note must be
+    // withdrawn before the member can serve through a claim.
+    const ownStopNote = progressNotes.find(({ member, isStopped }) => member === id && isStopped);
+    const mayServe = storedObject.kind === "claimed" ? storedObject.half.includes(id) : half !== undefined;
     if (ownStopNote !== undefined && mayServe)
       await awaitNoteWrite(writeNote(store, name, { ...ownStopNote, isStopped: false }, signal), clock);
-    const object = half === undefined ? stored : await claimObject(store, name, half, signal, stored);
+    const object = half === undefined ? storedObject : await claimObject(store, name, half, signal, storedObject);
     return { object, missed: undefined, failure: undefined };
   }
 
-  #log(
-    object: string,
-    before: WitnessObservation | undefined,
-    { object: stored, missed, failure }: Outcome,
+  #logObservationChanges(
+    witnessKey: string,
+    previousObservation: WitnessObservation | undefined,
+    { object: storedObject, missed: missingEntry, failure }: WitnessAccessOutcome,
   ): void {
     const { logger, status } = this.dependencies;
-    if (failure !== undefined && before?.failure === undefined)
-      logger.warn("can't reach the witness", { object, why: failure });
-    if (failure === undefined && before?.failure !== undefined)
-      logger.info("the witness answers again", { object });
-    if (stored?.kind === "missing" && before?.object?.kind !== "missing")
+    if (failure !== undefined && previousObservation?.failure === undefined)
+      logger.warn("can't reach the witness", { object: witnessKey, why: failure });
+    if (failure === undefined && previousObservation?.failure !== undefined)
+      logger.info("the witness answers again", { object: witnessKey });
+    if (storedObject?.kind === "missing" && previousObservation?.object?.kind !== "missing")
       logger.warn("the object of the witness is missing", {
-        object,
+        object: witnessKey,
         remedy:
-          (object.startsWith("file:") ? "Check that the share is mounted on this machine. " : "") +
+          (witnessKey.startsWith("file:") ? "Check that the share is mounted on this machine. " : "") +
           "`quorate recover` also deletes the object. If it has run at another member while this one served, stop this one.",
       });
-    if (missed !== undefined && before?.missed === undefined && status().leader === undefined)
+    if (missingEntry !== undefined && previousObservation?.missed === undefined && status().leader === undefined)
       logger.warn(
         "this member lacks an entry that the witness calls committed, so it waits for the other voters",
         {
-          missed,
+          missed: missingEntry,
           last: status().last,
         },
       );
-    if (stored?.kind === "claimed" && before?.object?.kind !== "claimed")
+    if (storedObject?.kind === "claimed" && previousObservation?.object?.kind !== "claimed")
       logger.warn("half of the voters have claimed the witness, and serve without the others", {
-        half: stored.half.map(hexId).join(" "),
+        half: storedObject.half.map(hexId).join(" "),
       });
   }
 }

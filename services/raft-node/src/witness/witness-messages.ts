@@ -7,14 +7,20 @@ import * as z from "zod";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
 
 const WITNESS_QUERY = z.discriminatedUnion("kind", [
-  /** Asks a voter to race for an object of a test. Without halves, it only looks for the object. */
+  /**
+   * Asks a voter to compete in claiming a test object, to check that the store lets only one claim win. If
+   * `halves` is empty, the voter only checks that the object exists.
+   */
   z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
   /** Tells the leader that a voter is about to stop. */
   z.object({ kind: z.literal("witness-stop"), member: ID.transform((id) => id as MemberId) }),
-  /** Tells another voter why the sender couldn't claim this object. It is repeated while that lasts. */
+  /**
+   * Tells another voter why the sender can't claim this witness object. The message is repeated while the
+   * fault lasts.
+   */
   z.object({ kind: z.literal("witness-fault"), object: z.string(), why: z.string() }),
 ]);
-const ENVELOPE = z.object({
+const WITNESS_QUERY_ENVELOPE = z.object({
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
   question: WITNESS_QUERY,
 });
@@ -41,7 +47,7 @@ export class WitnessMessages {
       readonly transport: Transport;
       readonly subjects: Subjects;
       /** Answers a query of another member. Never rejects. */
-      readonly respond: (question: WitnessQuery) => Promise<WitnessResponse>;
+      readonly respond: (query: WitnessQuery) => Promise<WitnessResponse>;
     },
   ) {}
 
@@ -50,7 +56,7 @@ export class WitnessMessages {
     this.#subscription = serveBootstrapSubject(
       this.dependencies,
       memberId,
-      ["witness", ENVELOPE],
+      ["witness", WITNESS_QUERY_ENVELOPE],
       (envelope, reply) => {
         if (isSameCluster(envelope.cluster, cluster))
           void this.dependencies.respond(envelope.question).then(reply);
@@ -69,15 +75,15 @@ export class WitnessMessages {
    */
   async query(
     member: MemberId,
-    question: WitnessQuery,
+    query: WitnessQuery,
     withinMs: number,
   ): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;
-    if (member === memberId) return await this.dependencies.respond(question);
+    if (member === memberId) return await this.dependencies.respond(query);
     return await requestOnBootstrapSubject(
       this.dependencies,
       member,
-      { cluster, question },
+      { cluster, question: query },
       WITNESS_RESPONSE,
       withinMs,
     );

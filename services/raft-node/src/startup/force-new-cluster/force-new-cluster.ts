@@ -35,14 +35,14 @@ export async function forceNewCluster(
   const refuse = (why: string): never => {
     throw new StorageIdentityError(`Cannot make a new cluster of ${name} in ${dataDir}: ${why}.`);
   };
-  const directory = join(dataDir, LOG_DIRECTORY);
+  const logDirectory = join(dataDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-  if (!existsSync(directory)) refuse("there is no member in it; leave out --force-new-cluster");
-  await using log: LogStorage = await RocksLogStorage.open({ directory });
+  if (!existsSync(logDirectory)) refuse("there is no member in it; leave out --force-new-cluster");
+  await using log: LogStorage = await RocksLogStorage.open({ directory: logDirectory });
   const { identity, compacted } = log.start;
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
   const { position, membership, auth } = await inspectState(dataDir, compacted.index);
-  const isRenamed = identity.clusterName !== cluster;
+  const isClusterRenamed = identity.clusterName !== cluster;
 
   const plan = planNewCluster(
     { start: log.start, position },
@@ -52,7 +52,7 @@ export async function forceNewCluster(
       member: self,
       keepRevisions: options.keepRevisions,
       updatesPeerUrls:
-        options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isRenamed),
+        options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isClusterRenamed),
       tokenKey: auth.isEnabled ? generateTokenKey() : undefined,
     },
   );
@@ -60,7 +60,7 @@ export async function forceNewCluster(
     case "refused":
       return refuse(plan.why);
     case "done":
-      // An earlier start may have ended after it had changed the log and before it changed the anchor.
+      // An earlier start may have crashed after updating the log, but before updating the anchor file.
       reanchor(dataDir, log, identity, log.start.hardState);
       return logger.warn("--force-new-cluster was done by an earlier start: remove the option", {
         cluster,
@@ -69,14 +69,14 @@ export async function forceNewCluster(
       });
     case "due": {
       const removedMembers = membership.members.filter(({ id }) => id !== memberId);
-      // The only voter has every acknowledged write, so its leases go on.
+      // A member that was the only voter has every acknowledged write, so its leases stay valid.
       const hasAllWrites = votersOf(membership.configuration).every((id) => id === memberId);
       const { index } = lastLogPosition(log.start).at;
-      const former = { clusterId: identity.clusterId, mark: options.lineage?.mark };
+      const formerCluster = { clusterId: identity.clusterId, mark: options.lineage?.mark };
       const newLineageFields = {
         restoredIndex: hasAllWrites ? 0 : index,
         origin: {
-          ...former,
+          ...formerCluster,
           index,
           revision: position.revision,
           ...(options.keepRevisions !== true && { hasJumped: true }),
@@ -107,7 +107,7 @@ export async function forceNewCluster(
   }
 }
 
-/** Writes the new cluster id to the anchor. A second call changes nothing. */
+/** Writes the new cluster id to the anchor file, which records the log's identity and end. Idempotent. */
 export function reanchor(
   dataDir: string,
   log: LogStorage,

@@ -6,24 +6,24 @@ import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quora
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 import { lastLogPosition } from "../../log/log-end";
 
-/** The new cluster. */
+/** The parameters of the cluster that `--force-new-cluster` creates. */
 export interface NewClusterRequest {
   readonly clusterId: bigint;
   readonly clusterName: string;
-  /** The surviving member, in case its state does not know it yet. */
+  /** The surviving member's attributes, in case the member list in its state doesn't contain it yet. */
   readonly member: ClusterMember;
   /** If true, the member list gets the survivor's current peer URLs. */
   readonly updatesPeerUrls?: boolean | undefined;
-  /** A new signing key for auth tokens, because the old members have the present one too. */
+  /** A new signing key for auth tokens, because the old members still have the current key. */
   readonly tokenKey?: string | undefined;
   /**
-   * If true, the revision doesn't jump. By default it does, also for an only voter, whose directory may be an
-   * old copy.
+   * If true, the revision continues without a jump. By default the revision jumps ahead, even for a sole
+   * voter, because its data directory may be an old copy.
    */
   readonly keepRevisions?: boolean | undefined;
 }
 
-/** The data of the surviving member while it does not run. */
+/** The log and the applied position of the surviving member, read while that member is stopped. */
 export interface SurvivorState {
   readonly start: Omit<LogStart, "incarnation">;
   readonly position: AppliedPosition;
@@ -34,10 +34,13 @@ export type NewClusterPlan =
       readonly kind: "due";
       readonly identity: LogIdentity;
       readonly write: LogWrite;
-      /** Entries that this member did not know to be committed. They count as committed from now on. */
+      /**
+       * The number of entries that this member did not know to be committed. They count as committed from now
+       * on.
+       */
       readonly keptEntries: number;
     }
-  /** An earlier start has done it, and the option is still set. */
+  /** An earlier start has already created the new cluster, and `--force-new-cluster` is still set. */
   | { readonly kind: "done"; readonly from: bigint }
   | { readonly kind: "refused"; readonly why: string };
 
@@ -67,16 +70,16 @@ export function planNewCluster(
       ? { kind: "refused", why: "it needs a new --cluster-id, which no process has ever used" }
       : { kind: "done", from: identity.refoundedFrom };
   }
-  const last = tail.at(-1) ?? { ...compacted, chain: compactedChain };
+  const lastEntry = tail.at(-1) ?? { ...compacted, chain: compactedChain };
   if (position.index < compacted.index)
     return {
       kind: "refused",
       why: `the state of this member is corrupt: it ends at ${position.index}, and its log begins after ${compacted.index}`,
     };
-  if (position.index > last.index)
+  if (position.index > lastEntry.index)
     return {
       kind: "refused",
-      why: `the log of this member is corrupt: it ends at ${last.index}, and its state ends at ${position.index}`,
+      why: `the log of this member is corrupt: it ends at ${lastEntry.index}, and its state ends at ${position.index}`,
     };
   const change = {
     kind: "refound",
@@ -85,21 +88,21 @@ export function planNewCluster(
     ...(request.keepRevisions !== true && { jumps: true }),
   } satisfies MembershipChange;
   const entry = {
-    index: (last.index + 1) as LogIndex,
+    index: (lastEntry.index + 1) as LogIndex,
     term: (hardState.term + 1) as Term,
     type: "configuration",
     data: encodeMembershipEntry({ changeId: 0n, change }),
   } as const;
-  const newClusterEntry = { ...entry, chain: crcChainHash(last.chain, entry) };
+  const newClusterEntry = { ...entry, chain: crcChainHash(lastEntry.chain, entry) };
   const entries: Entry[] = [newClusterEntry];
   if (request.updatesPeerUrls === true) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
-      entryAfter(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
+      createNextEntry(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
     );
   }
   if (tokenKey !== undefined)
-    entries.push(entryAfter(entries.at(-1)!, "command", encodeTokenKeyCommand(tokenKey)));
+    entries.push(createNextEntry(entries.at(-1)!, "command", encodeTokenKeyCommand(tokenKey)));
   return {
     kind: "due",
     identity: { ...identity, clusterId, clusterName, refoundedFrom: identity.clusterId },
@@ -108,13 +111,13 @@ export function planNewCluster(
       entries,
       hardState: { term: entry.term, vote: member.id, commit: entries.at(-1)!.index },
     },
-    keptEntries: last.index - Math.max(hardState.commit, position.index),
+    keptEntries: lastEntry.index - Math.max(hardState.commit, position.index),
   };
 }
 
 /**
- * Plans what an in-place recovery writes to a log, by the same rules. The lost members have the signing key
- * for auth tokens too, so it is replaced.
+ * Plans the log write for an in-place recovery, by the same rules as {@link planNewCluster}. The signing key
+ * for auth tokens is replaced, because the lost members have it too.
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
@@ -124,24 +127,24 @@ export function planInPlaceRecovery(
   tokenKey: string,
 ): Pick<Extract<NewClusterPlan, { kind: "due" }>, "identity" | "write"> | undefined {
   const { clusterId, ancestors } = lineage;
-  const { memberId: id, memberName: name, clusterId: refoundedFrom } = start.identity;
-  if (refoundedFrom === clusterId) return undefined;
-  const identity = { ...start.identity, clusterId, refoundedFrom };
+  const { memberId: id, memberName: name, clusterId: formerClusterId } = start.identity;
+  if (formerClusterId === clusterId) return undefined;
+  const identity = { ...start.identity, clusterId, refoundedFrom: formerClusterId };
   if (!isSource)
     return { identity, write: { truncateFrom: undefined, entries: [], hardState: start.hardState } };
   const member = { id, name, peerUrls, clientUrls: [] };
   const revision = ancestors[0]!.nextRevision!;
   const change: MembershipChange = { kind: "recover", clusterId, member, revision, sites };
-  const { at, chain } = lastLogPosition(start);
+  const { at: lastEntryId, chain } = lastLogPosition(start);
   const term = (start.hardState.term + 1) as Term;
-  const first = entryAfter(
-    { index: at.index, term, chain },
+  const recoveryEntry = createNextEntry(
+    { index: lastEntryId.index, term, chain },
     "configuration",
     encodeMembershipEntry({ changeId: 0n, change }),
   );
-  const keyEntry = entryAfter(first, "command", encodeTokenKeyCommand(tokenKey));
-  const hardState = { term, vote: id, commit: keyEntry.index };
-  return { identity, write: { truncateFrom: undefined, entries: [first, keyEntry], hardState } };
+  const tokenKeyEntry = createNextEntry(recoveryEntry, "command", encodeTokenKeyCommand(tokenKey));
+  const hardState = { term, vote: id, commit: tokenKeyEntry.index };
+  return { identity, write: { truncateFrom: undefined, entries: [recoveryEntry, tokenKeyEntry], hardState } };
 }
 
 type Entry = LogWrite["entries"][number];
@@ -151,7 +154,7 @@ function encodeTokenKeyCommand(tokenKey: string): Uint8Array {
   return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
 }
 
-function entryAfter(
+function createNextEntry(
   { index, term, chain }: Pick<Entry, "index" | "term" | "chain">,
   type: Entry["type"],
   data: Uint8Array,
@@ -161,9 +164,9 @@ function entryAfter(
 }
 
 /**
- * Writes the new cluster id and the end of the log to the anchor. Otherwise the member could not start,
- * because log and anchor would belong to two clusters. Does nothing if the anchor is missing or has the new
- * id already.
+ * Writes the new cluster id and the end of the log to the anchor file. Otherwise the member could not start,
+ * because the log and the anchor file would name different clusters. Does nothing if the anchor file is
+ * missing or has the new id already.
  *
  * @throws {StorageWriteError}
  */
@@ -173,9 +176,9 @@ export function rewriteAnchor(
   { clusterId, memberId }: Pick<LogIdentity, "clusterId" | "memberId">,
   { term, vote }: Pick<HardState, "term" | "vote">,
 ): void {
-  const { recordAtOpen: found } = anchor;
-  if (found === undefined || found.clusterId === clusterId) return;
-  const { at, chain } = log.last;
-  const incarnation = Math.max(log.start.incarnation, found.incarnation);
-  anchor.write({ clusterId, memberId, incarnation, term, vote, last: at, chain });
+  const { recordAtOpen: existingAnchorRecord } = anchor;
+  if (existingAnchorRecord === undefined || existingAnchorRecord.clusterId === clusterId) return;
+  const { at: lastEntryId, chain } = log.last;
+  const incarnation = Math.max(log.start.incarnation, existingAnchorRecord.incarnation);
+  anchor.write({ clusterId, memberId, incarnation, term, vote, last: lastEntryId, chain });
 }

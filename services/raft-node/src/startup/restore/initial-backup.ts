@@ -9,9 +9,9 @@ import { openBackup, type BackupLocation } from "./open-backup";
 import { restoreMembers } from "./restore-members";
 
 /**
- * The lifecycle record, with the bootstrap agreement of the initial members.
+ * Restores `--initial-backup` into a staging directory, as this member's data for a new cluster.
  *
- * @param record Has the agreement of the initial members.
+ * @param record The member's record, with the bootstrap agreement of the initial members.
  */
 export async function stageInitialBackup(
   directory: string,
@@ -22,21 +22,23 @@ export async function stageInitialBackup(
   const { name, cluster, givenIds, seedPeerUrls: peers } = options;
   const location = initialBackupLocation(options);
   const { id } = location;
-  // The brokers' addresses may differ between initial members, but all must restore the same list.
+  // Peer URLs don't default to the brokers' addresses here. Those may differ between initial members, but all
+  // members must restore the same member list.
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
-  // Initial members with another backup or other directories get another cluster id, so their logs never mix
-  // with this one. If the flags give the id, the cluster's nonce does that, which comes from `source`.
+  // Initial members with a different backup or different data directories get a different cluster id, so
+  // their logs never mix with this one. If the flags fix the cluster id, the cluster's nonce separates them
+  // instead. The nonce is derived from `source`.
   const clusterId = givenIds?.clusterId ?? bootstrapClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${deriveLineageMark(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
   await using backup = await openBackup(location, (text) => logger.warn(text));
-  const jumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
-  const restored = { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove };
+  const revisionToJumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
+  const restoredCluster = { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove: revisionToJumpAbove };
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
   await rm(directory, { recursive: true, force: true });
   const { hash } = await restoreMembers({
-    cluster: restored,
+    cluster: restoredCluster,
     targets: [{ memberId, directory }],
     record: { directoryId, agreement, identity },
     ...backup,

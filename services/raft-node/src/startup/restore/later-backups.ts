@@ -1,7 +1,7 @@
 /**
- * `--initial-backup` tends to stay in the flags. If all disks are lost months later, the old backup would be
- * restored again, beside the backups that the cluster has made since. So the named backup must be the newest
- * state under the new cluster's own name.
+ * Operators tend to leave `--initial-backup` in the flags. If all disks are lost months later, that old
+ * backup would be restored again, although the cluster has made newer backups since. So the named backup must
+ * be the newest state that is stored under the new cluster's name.
  */
 import {
   planFromTarget,
@@ -23,10 +23,10 @@ import { findLastBackup } from "./last-backup";
 import { openBackup, type BackupLocation } from "./open-backup";
 
 /**
- * Checks that `--initial-backup` is the newest state under the cluster's name. Call it before the initial
- * members agree, because later the backups of the new cluster itself would count.
+ * Checks that `--initial-backup` is the newest backup under the cluster's name. Call it before the initial
+ * members agree to bootstrap, because afterwards the new cluster's own backups would count as newer.
  *
- * @throws As `openBackup`.
+ * @throws The errors of `openBackup`.
  */
 export async function checkInitialBackup(
   location: BackupLocation,
@@ -48,20 +48,20 @@ export async function checkInitialPlan(
   ignoreBackupsUntil: Flags["ignoreBackupsUntil"],
   clock?: Clock,
 ): Promise<QueryResponses["initialBackup"]> {
-  let last: ListedBackups["last"];
+  let lastBackup: ListedBackups["last"];
   const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreRequest => {
-    last = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
+    lastBackup = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
-  const newest = await planFromTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
+  const newestRestore = await planFromTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });
-  if (areAllBackupsIgnored({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil))
+  if (areAllBackupsIgnored({ kind: "listed", last: lastBackup, listedAt: Date.now() }, ignoreBackupsUntil))
     return "allowed";
-  const refusal = { kind: "old-initial-backup", backupId: listedIdOf(plan.point), last: last! } as const;
-  if (newest instanceof NoSuchBackupError) return { ...refusal, doubt: newest.message };
-  return isSameState(newest.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newest.plan.point) };
+  const refusal = { kind: "old-initial-backup", backupId: listedIdOf(plan.point), last: lastBackup! } as const;
+  if (newestRestore instanceof NoSuchBackupError) return { ...refusal, doubt: newestRestore.message };
+  return isSameState(newestRestore.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newestRestore.plan.point) };
 }
 
 function isSameState(a: RestorePlan, b: RestorePlan): boolean {

@@ -10,7 +10,7 @@ import { RocksLogStorage } from "@quorate/storage-rocksdb";
 export interface LogAfterState {
   readonly identity: LogIdentity;
   readonly configuration: Configuration;
-  /** The position of the state. */
+  /** The term and index of the last entry that the state includes. */
   readonly at: { readonly term: number; readonly index: number };
   /** The first value of the log's hash chain. */
   readonly seed: number;
@@ -22,51 +22,55 @@ export interface LogAfterState {
  */
 export async function createLogAfterState(
   directory: string,
-  { identity, configuration, at, seed }: LogAfterState,
+  { identity, configuration, at: lastAppliedEntry, seed }: LogAfterState,
 ): Promise<void> {
   const { clusterId, memberId } = identity;
-  const last = { term: at.term as Term, index: at.index as LogIndex };
+  const lastEntry = { term: lastAppliedEntry.term as Term, index: lastAppliedEntry.index as LogIndex };
   await using log = await RocksLogStorage.create(
     { directory: join(directory, LOG_DIRECTORY) },
     { identity, configuration },
   );
   log.append([
     {
-      restart: { snapshot: { ...last, chain: seed, configuration }, keepsEntries: false },
+      restart: { snapshot: { ...lastEntry, chain: seed, configuration }, keepsEntries: false },
       truncateFrom: undefined,
       entries: [],
-      hardState: { term: last.term, vote: undefined, commit: last.index },
+      hardState: { term: lastEntry.term, vote: undefined, commit: lastEntry.index },
     },
   ]);
   using anchor = SlottedAnchor.open(new AnchorFile(join(directory, ANCHOR_FILE)));
   const { incarnation } = log.start;
-  anchor.write({ clusterId, memberId, incarnation, term: last.term, vote: undefined, last, chain: seed });
+  anchor.write({ clusterId, memberId, incarnation, term: lastEntry.term, vote: undefined, last: lastEntry, chain: seed });
   log.markAnchored();
 }
 
-/** A cluster that goes on with the state of one member. The others get it as a snapshot. */
+/**
+ * Describes a cluster that continues from the state of one member. The other members receive that state as a
+ * snapshot.
+ */
 export interface ContinuedCluster {
   readonly cluster: string;
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly memberName: string;
   readonly directoryId: string;
-  /** The data directories of the members that agreed on this state. */
+  /** The ids of the data directories of the members that agreed to continue from this state. */
   readonly directories: BootstrapAgreement["directories"];
   readonly configuration: Configuration;
-  /** The position of the state. The next leader begins in a later term. */
+  /** The term and index of the last entry that the state includes. The next leader begins in a later term. */
   readonly at: { readonly term: number; readonly index: number };
   /** The first value of the log's hash chain. */
   readonly seed: number;
 }
 
 /** Creates the log and the record of a member whose state is in `directory` already. */
-export async function continueCluster(directory: string, continued: ContinuedCluster): Promise<void> {
-  const { cluster, clusterId, memberName, directoryId, directories, configuration, at, seed } = continued;
-  const memberId = continued.memberId as MemberId;
+export async function continueCluster(directory: string, continuedCluster: ContinuedCluster): Promise<void> {
+  const { cluster, clusterId, memberName, directoryId, directories, configuration, at: lastAppliedEntry, seed } = continuedCluster;
+  const memberId = continuedCluster.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
-  await createLogAfterState(directory, { identity, configuration, at, seed });
-  // etcd gives a restored cluster its former id again.
+  await createLogAfterState(directory, { identity, configuration, at: lastAppliedEntry, seed });
+  // etcd gives a restored cluster its former id again, so the lineage needs a nonce (`mark`) to tell the two
+  // clusters apart.
   const lineage = { clusterId, mark: deriveLineageMark(directories), ancestors: [] };
   writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });
   syncDirectory(directory);

@@ -34,19 +34,23 @@ export interface CopyContents {
   /** The last entry that the member knew to be committed, and its revision. */
   readonly committed: AppliedPosition;
   /**
-   * No entry from `fromIndex` on has an earlier revision. `undefined`: the log doesn't reach back that far.
+   * A lower bound for the revisions that the entries from `fromIndex` on have created. `undefined` if the log
+   * doesn't reach back that far.
    */
   readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
   /** True if the member is a learner both at `committed` and at the end of its log. */
   readonly isLearner: boolean;
-  /** True if its log has lost entries that its state has. */
+  /** True if the member's log has lost entries that its state has already applied. */
   readonly isLogShort: boolean;
-  /** What its log has after the fork. Set only if a fork was given. */
-  readonly sinceFork?: SinceFork;
+  /**
+   * The writes in the log after the fork point (the entry from which another cluster continued). Set only if
+   * the query has a `fork`.
+   */
+  readonly sinceFork?: WritesSinceFork;
   recentChanges(): RecentChanges;
-  /** The rows, as in a full backup. */
+  /** Yields the state's rows in chunks, in the format of a full backup. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
@@ -57,29 +61,31 @@ interface CopyQuery {
   readonly fork?: LogEnd | undefined;
 }
 
-interface SinceFork {
+interface WritesSinceFork {
   readonly lacksFork: boolean;
   /**
-   * Set if clients have written after the fork, or if the log is too short to tell. The timeline has no time
-   * for a write without a revision.
+   * Set if clients have written after the fork point, or if the log is too short to rule that out. Writes
+   * that create no revision are reported separately, because the timeline records no time for them.
    */
   readonly writes: "with-revisions" | "without-revision" | undefined;
-  /** No such write comes after this entry. */
+  /** The last log entry after the fork point that may contain a client's write. */
   readonly lastWrite: LogEnd | undefined;
 }
 
 /** The kinds of client write that create no revision. */
 const KINDS_WITHOUT_REVISION: readonly Command["kind"][] = ["auth", "quota", "lease-grant"];
-const STEP_ENTRIES = 64;
-const STEP_BYTES = 1024 * 1024;
-/** The databases of a member, and the snapshots that it was installing. */
-const DATABASE_NAME = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
+const READ_BATCH_ENTRIES = 64;
+const READ_BATCH_BYTES = 1024 * 1024;
+/**
+ * Matches the directory names of a member's databases, and of the snapshots that the member was installing.
+ */
+const DATABASE_DIRECTORY_PATTERN = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
 /** Matches the files that RocksDB never changes. For these a hard link is as good as a copy. */
-const IMMUTABLE_FILE = /\.(?:sst|blob)$/;
+const IMMUTABLE_FILE_PATTERN = /\.(?:sst|blob)$/;
 
 /**
- * Reads a stopped member without changing it. Entries that it didn't know to be committed count too, as for
- * `--force-new-cluster`.
+ * Reads the data of a stopped member through a temporary copy, without changing the original. Entries that
+ * the member didn't know to be committed are applied too, as for `--force-new-cluster`.
  *
  * @param scratch A directory on the same disk. It is emptied now, and removed at the end.
  * @throws The data are corrupt, or of a newer build.
@@ -92,17 +98,17 @@ export async function openMemberCopy(
   const fence = readFence(nodeDir);
   if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is corrupt: ${fence.why}`);
   await using stack = new AsyncDisposableStack();
-  const remove = (): Promise<void> => rm(scratch, { recursive: true, force: true });
-  await remove();
-  stack.defer(remove);
+  const removeScratchDirectory = (): Promise<void> => rm(scratch, { recursive: true, force: true });
+  await removeScratchDirectory();
+  stack.defer(removeScratchDirectory);
   for (const name of await readdir(nodeDir))
-    if (DATABASE_NAME.test(name)) await copyDatabase(join(nodeDir, name), join(scratch, name));
+    if (DATABASE_DIRECTORY_PATTERN.test(name)) await copyDatabase(join(nodeDir, name), join(scratch, name));
   await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
   const contents = readCopyContents(log, state, query);
-  const owned = stack.move();
-  return { ...contents, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  const ownedResources = stack.move();
+  return { ...contents, [Symbol.asyncDispose]: () => ownedResources.disposeAsync() };
 }
 
 /** Applies the whole log to `state`, which therefore must be a copy. */
@@ -112,7 +118,7 @@ export function readCopyContents(
   { fromIndex, fork }: CopyQuery,
 ): CopyContents {
   applyUpTo(log.start.hardState.commit, log, state);
-  const { position: committed, membership: before } = state.stateMachine;
+  const { position: committed, membership: committedMembership } = state.stateMachine;
   applyUpTo(lastLogPosition(log.start).at.index, log, state);
   const { position, membership } = state.stateMachine;
   return {
@@ -122,7 +128,7 @@ export function readCopyContents(
     fromRevision: fromIndex === undefined ? undefined : estimateFirstRevision(fromIndex, log, position),
     position,
     membership,
-    isLearner: [before, membership].every((version) => isLearner(version, log.start.identity.memberId)),
+    isLearner: [committedMembership, membership].every((candidateMembership) => isLearner(candidateMembership, log.start.identity.memberId)),
     isLogShort: lastLogPosition(log.start).at.index < position.index,
     ...(fork && { sinceFork: findWritesSinceFork(fork, log) }),
     recentChanges: () => hashRecentChanges(state.store, position),
@@ -130,7 +136,7 @@ export function readCopyContents(
   };
 }
 
-/** Returns whether a process has the member's log open, also one in another container. */
+/** Returns whether any process has the member's log open, including a process in another container. */
 export async function isLogInUse(nodeDir: string): Promise<boolean> {
   const directory = join(nodeDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
@@ -139,7 +145,8 @@ export async function isLogInUse(nodeDir: string): Promise<boolean> {
     await using _log = await RocksLogStorage.open({ directory });
     return false;
   } catch (error) {
-    // The lock comes first, so nobody uses a log that is found corrupt.
+    // Opening takes the lock first. So any other error, such as corruption, means that no process uses the
+    // log.
     return error instanceof StorageLockedError;
   }
 }
@@ -148,41 +155,41 @@ async function copyDatabase(from: string, to: string): Promise<void> {
   await mkdir(to, { recursive: true, mode: 0o700 });
   for (const name of await readdir(from)) {
     const paths = [join(from, name), join(to, name)] as const;
-    await (IMMUTABLE_FILE.test(name) ? link(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
+    await (IMMUTABLE_FILE_PATTERN.test(name) ? link(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
   }
 }
 
 function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: AppliedState): void {
-  const last = Math.min(index, lastLogPosition(log.start).at.index) as LogIndex;
-  const { index: compacted } = log.start.compacted;
-  if (stateMachine.position.index < compacted)
+  const lastIndex = Math.min(index, lastLogPosition(log.start).at.index) as LogIndex;
+  const { index: compactedIndex } = log.start.compacted;
+  if (stateMachine.position.index < compactedIndex)
     throw new StorageIdentityError(
-      `its state is incomplete: it ends at ${stateMachine.position.index}, and its log begins after ${compacted}`,
+      `its state is incomplete: it ends at ${stateMachine.position.index}, and its log begins after ${compactedIndex}`,
     );
-  while (stateMachine.position.index < last) {
-    const entries = log.read((stateMachine.position.index + 1) as LogIndex, last, STEP_BYTES);
+  while (stateMachine.position.index < lastIndex) {
+    const entries = log.read((stateMachine.position.index + 1) as LogIndex, lastIndex, READ_BATCH_BYTES);
     const batch = store.batch();
     stateMachine.apply(entries.map(decodeCommittedEntry), batch, { awaitedIndexes: new Set() });
     batch.write({ sync: false });
   }
 }
 
-function findWritesSinceFork(fork: LogEnd, log: LogStorage): SinceFork {
+function findWritesSinceFork(fork: LogEnd, log: LogStorage): WritesSinceFork {
   const { compacted } = log.start;
-  const end = lastLogPosition(log.start).at.index;
-  const read = (from: number, to: number): readonly Entry[] =>
+  const lastIndex = lastLogPosition(log.start).at.index;
+  const readEntries = (from: number, to: number): readonly Entry[] =>
     log.read(from as LogIndex, to as LogIndex, Infinity);
   const termAt = (index: number): number | undefined => {
     if (index === compacted.index) return compacted.term;
-    return index <= end ? read(index, index)[0]?.term : undefined;
+    return index <= lastIndex ? readEntries(index, index)[0]?.term : undefined;
   };
   // The terms of compacted entries are gone, but terms never fall within a log.
   const lacksFork =
     fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
-  let writes: SinceFork["writes"];
+  let writes: WritesSinceFork["writes"];
   let lastWrite: LogEnd | undefined;
-  for (let to = end; to > compacted.index; to = (to - STEP_ENTRIES) as LogIndex)
-    for (const entry of read(Math.max(compacted.index, to - STEP_ENTRIES) + 1, to).toReversed()) {
+  for (let to = lastIndex; to > compacted.index; to = (to - READ_BATCH_ENTRIES) as LogIndex)
+    for (const entry of readEntries(Math.max(compacted.index, to - READ_BATCH_ENTRIES) + 1, to).toReversed()) {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of decodeCommittedEntry(entry).commands.filter(isClientWrite)) {
         lastWrite ??= { term: entry.term, index: entry.index };
@@ -205,27 +212,27 @@ function estimateFirstRevision(
   { revision }: AppliedPosition,
 ): number | undefined {
   if (fromIndex <= log.start.compacted.index) return undefined;
-  const last = lastLogPosition(log.start).at.index;
-  let requests = 0;
-  for (let next = fromIndex; next <= last;) {
-    const entries = log.read(next as LogIndex, last, STEP_BYTES);
+  const lastIndex = lastLogPosition(log.start).at.index;
+  let requestCount = 0;
+  for (let nextIndex = fromIndex; nextIndex <= lastIndex;) {
+    const entries = log.read(nextIndex as LogIndex, lastIndex, READ_BATCH_BYTES);
     for (const entry of entries)
-      if (entry.type === "command") requests += decodeCommittedEntry(entry).commands.length;
-    next += entries.length;
+      if (entry.type === "command") requestCount += decodeCommittedEntry(entry).commands.length;
+    nextIndex += entries.length;
   }
-  return Math.max(1, revision - requests) + 1;
+  return Math.max(1, revision - requestCount) + 1;
 }
 
 async function* readChunks({ store }: AppliedState): AsyncGenerator<Uint8Array> {
-  let loading = Promise.withResolvers<void>();
-  using rows = new ChunkReader(
-    { columns: STATE_COLUMNS, chunkBytesMax: STEP_BYTES },
-    { store, loaded: () => loading.resolve() },
+  let rowsLoaded = Promise.withResolvers<void>();
+  using chunkReader = new ChunkReader(
+    { columns: STATE_COLUMNS, chunkBytesMax: READ_BATCH_BYTES },
+    { store, loaded: () => rowsLoaded.resolve() },
   );
-  while (rows.total === undefined) {
-    loading = Promise.withResolvers();
-    const sections = rows.next();
-    if (sections === undefined) await loading.promise;
+  while (chunkReader.total === undefined) {
+    rowsLoaded = Promise.withResolvers();
+    const sections = chunkReader.next();
+    if (sections === undefined) await rowsLoaded.promise;
     else yield encodeSnapshotRows(sections);
   }
 }

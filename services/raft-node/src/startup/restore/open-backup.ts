@@ -28,7 +28,7 @@ interface FoundBackup extends RestorePlan {
 }
 
 /**
- * Opens a backup with all backups before it. Their chunks can be read once.
+ * Opens a backup, together with the earlier backups that it builds on. Their chunks can be read only once.
  *
  * @throws {NoSuchBackupError}
  */
@@ -49,7 +49,7 @@ export async function openBackup(
   const store = stack.use(await openBlobStore(from, { warn }));
   const backup = await findBackup(id, store, key);
   const { repository, point } = backup;
-  const owned = stack.move();
+  const ownedResources = stack.move();
   return {
     backups: readChain(repository, point),
     origin: originOf(backup),
@@ -58,13 +58,13 @@ export async function openBackup(
     repositoryOf: (cluster) => new BackupRepository({ cluster, key }, { store }),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
-    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+    [Symbol.asyncDispose]: () => ownedResources.disposeAsync(),
   };
 }
 
 /** Searches the backups of all clusters in the store, because the new cluster may have another name. */
 async function findBackup(id: string, store: BlobStore, key: BackupKey | undefined): Promise<FoundBackup> {
-  const newest: string[] = [];
+  const newestBackupHints: string[] = [];
   const possibleMatches: FoundBackup[] = [];
   for (const cluster of await listClusterNames(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
@@ -83,17 +83,17 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
       if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError)
         throw error;
     }
-    const last = [...chainLinksById(manifests).keys()].at(-1);
-    if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
+    const lastBackupId = [...chainLinksById(manifests).keys()].at(-1);
+    if (lastBackupId !== undefined) newestBackupHints.push(`The newest one of ${cluster} is ${lastBackupId}.`);
   }
-  // The id of a merged segment is known only by its second and its revision, which another cluster may have
-  // too.
+  // A segment of a continuous backup that was merged into a larger one is identified only by its time in
+  // seconds and its revision. A backup of another cluster may match these too.
   if (possibleMatches.length === 1) return possibleMatches[0]!;
   if (possibleMatches.length > 1)
     throw new NoSuchBackupError(
       `Backup ${id} (--initial-backup) was merged, and fits several clusters. Give one of ${possibleMatches.map(({ point }) => point.id).join(", ")}, or use quorate restore with --cluster-of.`,
     );
   throw new NoSuchBackupError(
-    `There is no backup ${id} (--initial-backup). ${newest.join(" ") || "The store has no readable backup."}`,
+    `There is no backup ${id} (--initial-backup). ${newestBackupHints.join(" ") || "The store has no readable backup."}`,
   );
 }

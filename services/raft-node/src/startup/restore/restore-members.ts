@@ -23,12 +23,13 @@ export interface RestoredCluster {
   /** All members. Each is restored from the same backup. */
   readonly members: readonly RestoredMember[];
   /**
-   * The revision rises by this number, and everything before it counts as compacted. 0: it does not change.
+   * The amount that is added to the revision. All earlier revisions then count as compacted. 0: the revision
+   * stays the same.
    */
   readonly bumpRevision: number;
   /**
-   * If set, the first leader raises the revision by the clock, and above this one. Members may differ in the
-   * number.
+   * If set, the first leader jumps to a revision that is derived from the clock and is above this value. The
+   * value may differ between members.
    */
   readonly jumpAbove?: number | undefined;
   /** Identifies the backup. Members of different backups must not form a cluster. */
@@ -46,26 +47,28 @@ export interface RestoreMembersRequest extends Pick<
 > {
   readonly cluster: RestoredCluster;
   readonly origin?: Origin;
-  /** What the members know already, such as the past of a recovered cluster. */
+  /**
+   * Fields for each member's record that are known in advance, such as the lineage of a recovered cluster.
+   */
   readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
   readonly targets: readonly { readonly memberId: bigint; readonly directory: string }[];
 }
 
 /**
- * Creates data directories for members of a new cluster from a backup. Members that are created on other
- * hosts from the same backup match: all logs and effect hashes begin at the same position.
+ * Creates data directories for members of a new cluster from a backup. Members that are restored on other
+ * hosts from the same backup are compatible: all logs and effect hashes begin at the same position.
  *
  * @throws {RestoreTargetError} The new cluster has the id of the old one.
- * @throws As `restoreState`. A half-filled directory is marked, and no member starts from it.
+ * @throws The errors of `restoreState`. A partly restored directory is marked, and no member starts from it.
  */
 export async function restoreMembers(
   request: RestoreMembersRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
   const { cluster, targets, backups, revision, expected, access, progress, origin } = request;
   refuseFormerIds(cluster);
-  const [first, ...others] = targets;
-  if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
+  const [firstTarget, ...otherTargets] = targets;
+  if (firstTarget === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
   const seed = computeSeed(cluster, revision);
   const { clusterId, bumpRevision, jumpAbove } = cluster;
   const members = cluster.members.map(({ id, name, peerUrls }) => ({
@@ -78,8 +81,8 @@ export async function restoreMembers(
     await mkdir(directory, { recursive: true, mode: 0o700 });
     markHalfRestored(directory);
   }
-  const restored = await restoreState({
-    directory: first.directory,
+  const restoreResult = await restoreState({
+    directory: firstTarget.directory,
     backups,
     revision,
     expected,
@@ -87,31 +90,32 @@ export async function restoreMembers(
     bootstrap: { clusterId, members, seed, bumpRevision, jumpAbove },
     ...(progress && { progress }),
   });
-  for (const { directory } of others) await copyState(first.directory, directory);
+  for (const { directory } of otherTargets) await copyState(firstTarget.directory, directory);
   for (const { directory, memberId } of targets) {
-    await createLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
-    // The id may come from a token that an earlier restore has used too.
+    await createLog(directory, cluster, memberId as MemberId, { index: restoreResult.position.index, seed });
+    // The cluster id may be derived from a token that an earlier restore also used, so the lineage gets a
+    // nonce (`mark`) as well.
     const lineage = {
       clusterId,
       mark: seed || 1,
       ancestors: [],
-      restoredIndex: restored.position.index,
+      restoredIndex: restoreResult.position.index,
       origin: origin && { ...origin, ...(jumpAbove !== undefined && { hasJumped: true }) },
     };
     writeRecord(directory, { ...ACTIVE_RECORD, lineage, ...request.record });
     markRestored(directory);
   }
-  return restored;
+  return restoreResult;
 }
 
 const STATE_DIRECTORY = "state";
 
 /** Copies a closed database. The copy is on disk when this returns. */
 async function copyState(from: string, to: string): Promise<void> {
-  const state = join(to, STATE_DIRECTORY);
-  await cp(join(from, STATE_DIRECTORY), state, { recursive: true });
-  for (const name of [...(await readdir(state)), "."]) {
-    await using file = await open(join(state, name), "r");
+  const targetStateDirectory = join(to, STATE_DIRECTORY);
+  await cp(join(from, STATE_DIRECTORY), targetStateDirectory, { recursive: true });
+  for (const name of [...(await readdir(targetStateDirectory)), "."]) {
+    await using file = await open(join(targetStateDirectory, name), "r");
     await file.sync();
   }
 }
@@ -157,8 +161,8 @@ function computeSeed(
 }
 
 /**
- * Refuses a cluster id that a former cluster had. A backup or a cluster without a nonce is distinguished from
- * others by its id alone.
+ * Refuses a cluster id that a former cluster had. For a backup, or for a cluster without a nonce, the id is
+ * the only thing that distinguishes it from other clusters.
  */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
