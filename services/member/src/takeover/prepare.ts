@@ -41,6 +41,10 @@ import {
 import { Throttle } from "./throttle";
 import { verifyCopy } from "./verify-copy";
 
+/**
+ * The settings of `quorate takeover prepare`, which copies a running etcd's data ahead of the switch to
+ * Quorate.
+ */
 export interface PrepareSettings {
   /**
    * The rate at which etcd's database is read. `Infinity`: no limit. `undefined`: an automatic rate that
@@ -49,7 +53,9 @@ export interface PrepareSettings {
   readonly bytesPerSecond: number | undefined;
   /** Keeps following etcd's changes until etcd stops. */
   readonly follows: boolean;
-  /** Asks etcd for its HashKV whatever its size, also if the copy was verified before. */
+  /**
+   * Verifies the copy against etcd's HashKV, even if the database is large or the copy was verified before.
+   */
   readonly forcesHashCheck: boolean;
 }
 
@@ -65,42 +71,57 @@ export interface PrepareDependencies {
   readonly signal: AbortSignal;
 }
 
-/** etcd commits nothing while it hashes, which takes about a quarter of a second at this size. */
-export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
-const FOLLOW_MS = 1000;
-const DISK_CHECK_MS = 200;
 /**
- * How often the preparation checks whether a member has started. A starting member waits this long for the
- * prepared data.
+ * The maximum database size for which etcd's HashKV is requested by default. etcd commits no writes while it
+ * hashes, which takes about a quarter of a second at this size.
+ */
+export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
+const FOLLOW_INTERVAL_MS = 1000;
+const DISK_CHECK_INTERVAL_MS = 200;
+/**
+ * How often the copy process checks whether a Quorate member has started in the directory. A starting member
+ * may have to wait this long until the process releases the copied data.
  */
 const POLL_MS = 25;
-/** etcd gives up the lock of its database for a moment when it defragments. */
-const RELOCK_MS = 100;
-/** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
-const ROUNDS_MAX = 5;
 /**
- * The store is reopened after this many bytes. Opening a store replays its last writes, which the member
- * should not have to do.
+ * The time after which a free lock on etcd's database is checked again. A running etcd releases that lock for
+ * a moment when it defragments.
  */
-const REOPEN_BYTES = 16 * 1024 * 1024;
+const LOCK_RECHECK_MS = 100;
+/** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
+const CATCH_UP_ROUNDS_MAX = 5;
 /**
- * How far before the copied index the log bookmark stays. Members whose etcd stopped a moment earlier get
- * these entries from the source.
+ * The copy's RocksDB store is closed and reopened after this many new bytes. Opening a store replays its
+ * unflushed writes, and reopening early keeps that work from delaying the member's start.
+ */
+const REOPEN_AFTER_BYTES = 16 * 1024 * 1024;
+/**
+ * How far before the copied log index the bookmark (the resume point for reading etcd's WAL) is set. If this
+ * member's log is chosen for the new cluster, members whose etcd stopped a moment earlier fetch these entries
+ * from it.
  */
 const BOOKMARK_MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
-/** etcd may be writing the last record of its log, or deleting its first file. */
-const READ_ATTEMPTS = 5;
+/**
+ * How many times reading a running etcd's WAL is attempted. A read can fail because etcd is just writing the
+ * last record or deleting the oldest file.
+ */
+const WAL_READ_ATTEMPTS = 5;
 
-/** etcd needs this much for the next files of its log. It ends if the disk is full. */
+/** The disk space that must stay free for etcd's next WAL files. etcd exits if the disk is full. */
 export const FREE_BYTES_MIN = 256 * 1024 * 1024;
 
 class PreparationStopped extends Error {}
 class DiskSpaceLow extends Error {}
 
-/** @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover. */
+/**
+ * Returns the configured data directory, after checking that it holds etcd data that Quorate hasn't taken
+ * over.
+ *
+ * @throws {StoredMemberError} The directory has no such data.
+ */
 export function directoryToTakeOver(options: MemberOptions): string {
   const directory = configuredDataDir(options);
-  // An error says more than `false` if this user may not look into the directory.
+  // Throws if this user may not read the directory. The checks below would only return a misleading `false`.
   statSync(join(directory, "member", "snap"), { throwIfNoEntry: false });
   if (hasTakenOver(directory))
     throw new StoredMemberError(
@@ -114,14 +135,20 @@ export function directoryToTakeOver(options: MemberOptions): string {
   return directory;
 }
 
-/** Also works if etcd runs in another container. */
+/**
+ * Returns whether an etcd process holds the lock on its database file, even if etcd runs in another
+ * container.
+ */
 export async function isEtcdRunning(databasePath: string): Promise<boolean> {
   if (lockHolder(databasePath) !== undefined) return true;
   using lock = await tryLock(databasePath, "shared");
   return lock === undefined;
 }
 
-/** Reads a directory in which etcd may run. */
+/**
+ * Reads the data directory of an etcd that may be running. Retries errors that etcd's concurrent writes can
+ * cause.
+ */
 export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
@@ -133,18 +160,18 @@ export async function readRunningEtcd(
     } catch (error) {
       const mayBeTransient =
         error instanceof CorruptLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
-      if (!mayBeTransient || attempt === READ_ATTEMPTS) throw error;
+      if (!mayBeTransient || attempt === WAL_READ_ATTEMPTS) throw error;
       await pause(POLL_MS);
     }
   }
 }
 
 /**
- * Converts the history of a running etcd into `quorate/prepared` in its directory, or brings that up to date.
- * A kill at any moment leaves data with which the next run goes on, or that it replaces.
+ * Copies the key history of a running etcd into `quorate/prepared` in etcd's data directory, or updates an
+ * earlier copy. The process may be killed at any moment: the next run resumes or replaces the copy.
  *
- * @returns Whether the prepared data are complete.
- * @throws {StoredMemberError} The text says what to do.
+ * @returns Whether the copy is complete.
+ * @throws {StoredMemberError} The error message tells the operator what to do.
  */
 export async function prepareTakeover(
   options: MemberOptions,
@@ -155,18 +182,22 @@ export async function prepareTakeover(
   mkdirSync(join(directory, TAKEOVER_SUBDIRECTORY), { recursive: true, mode: 0o700 });
   using lock = await tryLock(preparedLock(directory), "exclusive");
   if (lock === undefined) throw new StoredMemberError(`Another process prepares ${directory} already.`);
-  // A member that has started since then doesn't look at the lock.
+  // Check again: a Quorate member may have started since the first check, and it would not notice this lock.
   directoryToTakeOver(options);
   const etcd = await readRunningEtcd(options, preparedBookmark(directory));
-  for (const why of takeoverRefusals(etcd))
-    dependencies.print(`Warning: a member would refuse this directory: ${why}`);
+  for (const refusalReason of takeoverRefusals(etcd))
+    dependencies.print(`Warning: a member would refuse this directory: ${refusalReason}`);
   return await new Preparation({ options, settings, directory }, etcd, dependencies).run();
 }
 
+/**
+ * One run of `quorate takeover prepare`: copies etcd's data, verifies the copy, and optionally keeps it up to
+ * date.
+ */
 class Preparation {
   #etcd: EtcdDirectory;
-  #bookmark: LogBookmark | undefined;
-  #open: OpenCopy | undefined;
+  #walBookmark: LogBookmark | undefined;
+  #openedCopy: OpenCopy | undefined;
   readonly #throttle: Throttle;
   #nextDiskCheckAt = 0;
   #isFollowing = false;
@@ -189,10 +220,10 @@ class Preparation {
 
   async run(): Promise<boolean> {
     try {
-      return await this.#resumeOrBegin();
+      return await this.#resumeOrRestartCopy();
     } catch (error) {
       if (!(error instanceof DiskSpaceLow)) throw error;
-      this.#remove();
+      this.#removePreparedData();
       throw new StoredMemberError(
         `Less than ${formatMebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.context.directory}, so the prepared data were removed. ` +
           "`quorate takeover check` tells how much room they need.",
@@ -200,40 +231,40 @@ class Preparation {
     }
   }
 
-  async #resumeOrBegin(): Promise<boolean> {
+  async #resumeOrRestartCopy(): Promise<boolean> {
     const { directory } = this.context;
     const verdict = checkPreparedData(directory, this.#etcd);
-    let why = verdict.kind === "unusable" ? verdict.why : undefined;
+    let unusableReason = verdict.kind === "unusable" ? verdict.why : undefined;
     if ("record" in verdict) {
-      this.#bookmark = verdict.record.bookmark;
+      this.#walBookmark = verdict.record.bookmark;
       try {
-        return await this.#work(verdict.record.progress);
+        return await this.#runCopy(verdict.record.progress);
       } catch (error) {
         if (!isCopyError(error)) throw error;
-        why = whyUnusable(error);
+        unusableReason = whyUnusable(error);
       }
     }
-    if (why !== undefined)
-      this.dependencies.print(`The data that were prepared earlier are not used: ${why}. Beginning anew.`);
-    this.#remove();
+    if (unusableReason !== undefined)
+      this.dependencies.print(`The data that were prepared earlier are not used: ${unusableReason}. Beginning anew.`);
+    this.#removePreparedData();
     try {
-      this.#moveBookmark(this.#etcd.withStore((store) => store.consistentIndex));
-      return await this.#work(undefined);
+      this.#advanceWalBookmark(this.#etcd.withStore((store) => store.consistentIndex));
+      return await this.#runCopy(undefined);
     } catch (error) {
       if (!(error instanceof UnusableCopyError)) throw error;
-      this.#remove();
+      this.#removePreparedData();
       throw new StoredMemberError(
         `The prepared data were removed, because ${error.message}. etcd is as it was.`,
       );
     }
   }
 
-  async #work(expected: CopyProgress | undefined): Promise<boolean> {
+  async #runCopy(expectedProgress: CopyProgress | undefined): Promise<boolean> {
     try {
-      await this.#openCopy(expected);
+      await this.#openCopy(expectedProgress);
       try {
-        await this.#prepare();
-        if (this.context.settings.follows) await this.#follow();
+        await this.#copyAndVerify();
+        if (this.context.settings.follows) await this.#followEtcd();
       } catch (error) {
         if (!(error instanceof PreparationStopped)) throw error;
       }
@@ -241,14 +272,14 @@ class Preparation {
         this.dependencies.print("A member has started, and takes the prepared data.");
       return (await this.#close()).wholeAt !== undefined;
     } finally {
-      await this.#open?.[Symbol.asyncDispose]();
-      this.#open = undefined;
+      await this.#openedCopy?.[Symbol.asyncDispose]();
+      this.#openedCopy = undefined;
     }
   }
 
-  async #prepare(): Promise<void> {
-    const { print: say } = this.dependencies;
-    const from = this.#copy.progress.revision;
+  async #copyAndVerify(): Promise<void> {
+    const { print } = this.dependencies;
+    const startRevision = this.#copy.progress.revision;
     await this.#catchUpInRounds();
     if (!this.#copy.progress.wasCompared || this.context.settings.forcesHashCheck) {
       await this.#verify();
@@ -256,46 +287,47 @@ class Preparation {
     }
     await this.#reopen();
     const { revision } = this.#copy.progress;
-    const added = from === 0 ? "" : ` (${revision - from} revisions were new)`;
-    say(
-      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.context.directory)}.`,
+    const newRevisionsText = startRevision === 0 ? "" : ` (${revision - startRevision} revisions were new)`;
+    print(
+      `Prepared ${String(this.#etcd)} up to revision ${revision}${newRevisionsText}, in ${preparedDirectory(this.context.directory)}.`,
     );
   }
 
   async #catchUpInRounds(): Promise<void> {
-    for (let round = 0, before = Infinity; round < ROUNDS_MAX; round += 1) {
-      const bytes = await this.#round();
-      if (bytes < STEP_BYTES || bytes > before / 2) return;
-      before = bytes;
+    for (let round = 0, previousRoundBytes = Infinity; round < CATCH_UP_ROUNDS_MAX; round += 1) {
+      const bytes = await this.#runCatchUpRound();
+      if (bytes < STEP_BYTES || bytes > previousRoundBytes / 2) return;
+      previousRoundBytes = bytes;
     }
   }
 
-  async #follow(): Promise<void> {
-    const { print: say } = this.dependencies;
+  async #followEtcd(): Promise<void> {
+    const { print } = this.dependencies;
     const isRunning = (): Promise<boolean> => isEtcdRunning(this.#etcd.databasePath);
     this.#isFollowing = true;
-    if (await isRunning()) say("Following etcd until it stops.");
-    for (let unflushed = 0, hasStopped = false; !hasStopped;) {
-      // The data should be closed by the time that a member has started.
-      for (const end = performance.now() + FOLLOW_MS; performance.now() < end && (await isRunning());)
-        await this.#wait(RELOCK_MS);
+    if (await isRunning()) print("Following etcd until it stops.");
+    for (let unflushedBytes = 0, hasStopped = false; !hasStopped;) {
+      // Wait in short steps, to notice early that etcd has stopped. The copy should be closed before a
+      // Quorate member starts.
+      for (const deadline = performance.now() + FOLLOW_INTERVAL_MS; performance.now() < deadline && (await isRunning());)
+        await this.#wait(LOCK_RECHECK_MS);
       if (!(await isRunning()))
-        hasStopped = await this.#wait(RELOCK_MS).then(async () => !(await isRunning()));
-      const index = this.#copy.database.read((store) => store.consistentIndex);
-      if (index !== this.#copy.progress.wholeAt) unflushed += await this.#round();
-      if (unflushed < REOPEN_BYTES || hasStopped) continue;
+        hasStopped = await this.#wait(LOCK_RECHECK_MS).then(async () => !(await isRunning()));
+      const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
+      if (consistentIndex !== this.#copy.progress.wholeAt) unflushedBytes += await this.#runCatchUpRound();
+      if (unflushedBytes < REOPEN_AFTER_BYTES || hasStopped) continue;
       await this.#reopen();
-      unflushed = 0;
+      unflushedBytes = 0;
     }
-    say(`etcd has stopped. Prepared up to revision ${this.#copy.progress.revision}.`);
+    print(`etcd has stopped. Prepared up to revision ${this.#copy.progress.revision}.`);
   }
 
-  /** @returns The bytes that were new. */
-  async #round(): Promise<number> {
+  /** Copies what etcd has written since the last round, and returns the number of copied bytes. */
+  async #runCatchUpRound(): Promise<number> {
     const copy = this.#copy;
     const bytes = await copy.catchUp(async () => (await this.#rereadEtcd()).log);
     await this.#rereadEtcd();
-    this.#moveBookmark(copy.progress.wholeAt!);
+    this.#advanceWalBookmark(copy.progress.wholeAt!);
     this.#saveProgress();
     await copy.compact();
     return bytes;
@@ -303,69 +335,73 @@ class Preparation {
 
   async #verify(): Promise<void> {
     const { options, settings } = this.context;
-    const { print: say } = this.dependencies;
+    const { print } = this.dependencies;
     const { databasePath } = this.#etcd;
     const { revision } = this.#copy.progress;
-    let whyNoHash: string | undefined;
-    if (!(await isEtcdRunning(databasePath))) whyNoHash = "etcd doesn't run";
+    let hashSkipReason: string | undefined;
+    if (!(await isEtcdRunning(databasePath))) hashSkipReason = "etcd doesn't run";
     else if (!settings.forcesHashCheck && statSync(databasePath).size > HASHED_BYTES_MAX)
-      whyNoHash = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
+      hashSkipReason = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
     const etcdHash =
-      whyNoHash === undefined
+      hashSkipReason === undefined
         ? await requestEtcdHash(this.#etcd, revision, options).catch(
-            (error: unknown) => void (whyNoHash = messageOf(error)),
+            (error: unknown) => void (hashSkipReason = messageOf(error)),
           )
         : undefined;
     const result = await verifyCopy(this.#copy, etcdHash);
     this.#copy.sync({ wasCompared: true });
     if (result === "overtaken")
-      return say("Not verified, because etcd has compacted meanwhile. --hash-kv tries again.");
-    say(
+      return print("Not verified, because etcd has compacted meanwhile. --hash-kv tries again.");
+    print(
       result === "hash"
         ? `Verified: the hash at revision ${revision} is ${etcdHash!.hash}, as etcd's HashKV.`
-        : `Verified against etcd's database at revision ${revision}, without its HashKV: ${whyNoHash ?? "it covers other revisions"}.`,
+        : `Verified against etcd's database at revision ${revision}, without its HashKV: ${hashSkipReason ?? "it covers other revisions"}.`,
     );
   }
 
-  /** @throws {UnusableCopyError} The directory has got another log. */
+  /**
+   * Reads etcd's data directory again.
+   *
+   * @throws {UnusableCopyError} etcd's WAL was replaced since the last read.
+   */
   async #rereadEtcd(): Promise<EtcdDirectory> {
-    const bookmark = this.#bookmark!;
+    const bookmark = this.#walBookmark!;
     const etcd = await readRunningEtcd(this.context.options, bookmark);
-    const isSame =
+    const isSameLog =
       String(etcd) === String(this.#etcd) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
-    if (!isSame) throw new UnusableCopyError("etcd's log was replaced meanwhile");
+    if (!isSameLog) throw new UnusableCopyError("etcd's log was replaced meanwhile");
     this.#etcd = etcd;
     return etcd;
   }
 
-  #moveBookmark(index: number): void {
+  #advanceWalBookmark(index: number): void {
     const { log, snapshotIndex } = this.#etcd;
-    this.#bookmark =
-      log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
-    if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
+    this.#walBookmark =
+      log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#walBookmark;
+    if (this.#walBookmark === undefined || this.#walBookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
         `etcd has not served from ${this.context.directory} yet. Start it first, or start Quorate there without a preparation.`,
       );
   }
 
   get #copy(): HistoryCopy {
-    return this.#open!.copy;
+    return this.#openedCopy!.copy;
   }
 
-  async #openCopy(expected: CopyProgress | undefined): Promise<void> {
+  async #openCopy(expectedProgress: CopyProgress | undefined): Promise<void> {
     const { directory } = this.context;
     const preparedPath = preparedDirectory(directory);
-    // Opening changes files.
-    if (expected !== undefined)
-      writePrepared(directory, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
-    const pace: AfterStep = (done) => this.#afterStep(done);
-    this.#open = await openCopy({
+    // Opening the store changes its files, so first record that the copy is no longer closed.
+    if (expectedProgress !== undefined)
+      writePrepared(directory, { bookmark: this.#walBookmark!, progress: expectedProgress, isClosed: false });
+    const afterStep: AfterStep = (finishedStep) => this.#afterStep(finishedStep);
+    this.#openedCopy = await openCopy({
       directory: preparedPath,
       databasePath: this.#etcd.databasePath,
-      expected,
-      afterStep: pace,
+      expected: expectedProgress,
+      afterStep,
     });
-    if (expected === undefined) this.#saveProgress();
+    if (expectedProgress === undefined) this.#saveProgress();
   }
 
   async #reopen(): Promise<void> {
@@ -373,48 +409,53 @@ class Preparation {
   }
 
   async #close(): Promise<CopyProgress> {
-    const open = this.#open!;
-    open.copy.sync();
-    this.#open = undefined;
-    await open[Symbol.asyncDispose]();
-    const { progress } = open.copy;
-    writePrepared(this.context.directory, { bookmark: this.#bookmark!, progress, isClosed: true });
+    const openedCopy = this.#openedCopy!;
+    openedCopy.copy.sync();
+    this.#openedCopy = undefined;
+    await openedCopy[Symbol.asyncDispose]();
+    const { progress } = openedCopy.copy;
+    writePrepared(this.context.directory, { bookmark: this.#walBookmark!, progress, isClosed: true });
     return progress;
   }
 
   #saveProgress(): void {
     this.#copy.sync();
     writePrepared(this.context.directory, {
-      bookmark: this.#bookmark!,
+      bookmark: this.#walBookmark!,
       progress: this.#copy.progress,
       isClosed: false,
     });
   }
 
-  #remove(): void {
+  #removePreparedData(): void {
     rmSync(preparedDirectory(this.context.directory), { recursive: true, force: true });
   }
 
-  async #afterStep({ phase: what, bytes, fraction: share }: Parameters<AfterStep>[0]): Promise<void> {
-    if (!this.#isFollowing) this.dependencies.progress(what, share);
+  async #afterStep({ phase, bytes, fraction }: Parameters<AfterStep>[0]): Promise<void> {
+    if (!this.#isFollowing) this.dependencies.progress(phase, fraction);
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {
-      this.#nextDiskCheckAt = now + DISK_CHECK_MS;
+      this.#nextDiskCheckAt = now + DISK_CHECK_INTERVAL_MS;
       if (inspectFileSystem(this.context.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
-    const index = this.#copy.database.read((store) => store.consistentIndex);
-    // Following must keep up with the writers, and costs only as much as they write.
-    await this.#wait(this.#throttle.pauseAfter({ bytes, index, isUrgent: this.#isFollowing }));
+    const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
+    // While following etcd, the copy must keep up with etcd's writes, so CPU use isn't throttled. The work is
+    // then only proportional to those writes.
+    await this.#wait(this.#throttle.pauseAfter({ bytes, index: consistentIndex, isUrgent: this.#isFollowing }));
   }
 
-  /** @throws {Stopped} The operator or a starting member wants this to end. */
+  /**
+   * Sleeps, and checks meanwhile whether the copy process must stop.
+   *
+   * @throws {PreparationStopped} The operator has interrupted the process, or a Quorate member has started.
+   */
   async #wait(milliseconds: number): Promise<void> {
-    const end = performance.now() + milliseconds;
+    const deadline = performance.now() + milliseconds;
     do {
-      await pause(Math.min(Math.max(end - performance.now(), 0), POLL_MS));
+      await pause(Math.min(Math.max(deadline - performance.now(), 0), POLL_MS));
       if (this.dependencies.signal.aborted || hasTakenOver(this.context.directory))
         throw new PreparationStopped();
-    } while (performance.now() < end);
+    } while (performance.now() < deadline);
   }
 }
 

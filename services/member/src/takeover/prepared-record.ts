@@ -10,27 +10,40 @@ import { TAKEOVER_SUBDIRECTORY } from "@quorate/member-directory";
 import type { EtcdDirectory } from "./etcd-directory";
 import { OTHER_HISTORY_REASON, compareHistory, type CopyProgress } from "./history-copy";
 
-/** What `prepared.json` says about the copy in `state/` beside it. */
+/**
+ * The contents of `prepared.json`. The file describes the copy of etcd's data that was made ahead of a
+ * takeover, in the adjacent directory `state/`.
+ */
 export interface PreparedRecord {
-  /** Names the member and the cluster, and ties the copy to their log. */
+  /**
+   * The resume point in etcd's WAL. It includes the member id and cluster id, and so ties the copy to that
+   * WAL.
+   */
   readonly bookmark: LogBookmark;
-  /** The copy has come at least this far. */
+  /** The last recorded progress. The copy on disk may be further ahead. */
   readonly progress: CopyProgress;
   /**
-   * Size and time of the files that must not change. Reading them would take as long as the store is large.
+   * The size and modification time of each store file that must not change, by file name. Checksums aren't
+   * used, because they would require reading the whole store.
    */
   readonly files: Readonly<Record<string, string>>;
-  /** No process had the copy open, so no file may be missing. */
+  /**
+   * True if no process had the copy open when this record was written. Then none of `files` may be missing.
+   */
   readonly isClosed: boolean;
 }
 
+/** Whether a data directory has a usable copy of etcd's data from `quorate takeover prepare`. */
 export type PreparedVerdict =
   | { readonly kind: "none" }
   | { readonly kind: "unusable"; readonly why: string }
-  /** `prepare` can go on with a half-made copy. */
+  /** "half-made": the copy is incomplete, and `quorate takeover prepare` can resume it. */
   | { readonly kind: "usable" | "half-made"; readonly record: PreparedRecord };
 
-/** The checksum covers the text of the record, so it also vouches for the record's fields. */
+/**
+ * The format of `prepared.json`. The record's fields aren't validated one by one, because the checksum covers
+ * their JSON text.
+ */
 const PREPARED_JSON = {
   format: FORMATS.prepared,
   schema: z
@@ -40,40 +53,40 @@ const PREPARED_JSON = {
 
 export const RECORD_FILE = "prepared.json";
 export const INCOMPLETE_REASON = "they are half made";
-const TABLE_FILE = /\.(?:sst|blob)$/;
+const TABLE_FILE_PATTERN = /\.(?:sst|blob)$/;
 /** Matches RocksDB's info logs and its lock file, which may change. */
-const VOLATILE_FILE = /^(?:LOG|LOCK)/;
+const VOLATILE_FILE_PATTERN = /^(?:LOG|LOCK)/;
 
-/** The directory of the prepared data in a directory of etcd. */
+/** Returns where etcd's data are copied ahead of a takeover, inside etcd's data directory. */
 export function preparedDirectory(directory: string): string {
   return join(directory, TAKEOVER_SUBDIRECTORY, "prepared");
 }
 
-/** The process that uses the prepared data locks this file. */
+/** Returns the path of the lock file that a process holds while it uses the prepared copy of etcd's data. */
 export function preparedLock(directory: string): string {
   return `${preparedDirectory(directory)}.lock`;
 }
 
-/** Writes the file and syncs it. The copy must be durable as far as `progress` says. */
+/** Writes and syncs `prepared.json`. The copied data must already be durable up to `fields.progress`. */
 export function writePrepared(directory: string, fields: Omit<PreparedRecord, "files">): void {
   const preparedPath = preparedDirectory(directory);
-  const isListed = (name: string): boolean =>
-    fields.isClosed ? !VOLATILE_FILE.test(name) : TABLE_FILE.test(name);
-  // The engine may still write the tables of an open store. Those that a record of the closed store has
-  // listed are complete.
-  const complete = fields.isClosed ? undefined : readPrepared(directory);
-  const names = typeof complete === "object" ? Object.keys(complete.files) : [];
-  const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : names)
-    .filter(isListed)
+  const mustStayUnchanged = (name: string): boolean =>
+    fields.isClosed ? !VOLATILE_FILE_PATTERN.test(name) : TABLE_FILE_PATTERN.test(name);
+  // While the store is open, RocksDB may still be writing table files. So list only the files of the previous
+  // record: those were listed when the store was closed, and are complete.
+  const previousRecord = fields.isClosed ? undefined : readPrepared(directory);
+  const previousFileNames = typeof previousRecord === "object" ? Object.keys(previousRecord.files) : [];
+  const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : previousFileNames)
+    .filter(mustStayUnchanged)
     .flatMap((name) => {
-      const stamp = fileStamp(join(preparedPath, "state", name));
+      const stamp = readSizeAndMtime(join(preparedPath, "state", name));
       return stamp === undefined ? [] : [[name, stamp] as const];
     });
   const record: PreparedRecord = { ...fields, files: Object.fromEntries(files) };
   writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_JSON, { checksum: checksumOf(record), record });
 }
 
-/** @returns Why there is no usable record, as a text. */
+/** Reads `prepared.json`. If the file is missing or unusable, returns the reason as a string. */
 export function readPrepared(directory: string): PreparedRecord | string {
   const path = join(preparedDirectory(directory), RECORD_FILE);
   try {
@@ -85,25 +98,31 @@ export function readPrepared(directory: string): PreparedRecord | string {
   }
 }
 
-/** From where etcd's log can be read, if the directory was prepared. */
+/**
+ * Returns the position at which reading etcd's WAL can resume, if `quorate takeover prepare` has recorded
+ * one.
+ */
 export function preparedBookmark(directory: string): LogBookmark | undefined {
   const record = readPrepared(directory);
   return typeof record === "string" ? undefined : record.bookmark;
 }
 
-/** Decides whether the prepared data belong to what etcd has now. Changes nothing, and reads no keys. */
+/**
+ * Checks whether the copy from `quorate takeover prepare` still matches etcd's current data. Changes nothing,
+ * and reads no keys.
+ */
 export function checkPreparedData(directory: string, etcd: EtcdDirectory): PreparedVerdict {
   if (!existsSync(preparedDirectory(directory))) return { kind: "none" };
   const record = readPrepared(directory);
   if (typeof record === "string") return { kind: "unusable", why: record };
-  const why = ownerProblem(record, etcd) ?? fileProblem(directory, record) ?? historyProblem(record, etcd);
-  if (why !== undefined) return { kind: "unusable", why };
+  const problem = findIdentityMismatch(record, etcd) ?? findChangedFile(directory, record) ?? findHistoryMismatch(record, etcd);
+  if (problem !== undefined) return { kind: "unusable", why: problem };
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
 }
 
 /**
- * Why prepared data have failed. The store's own text about corruption would tell the operator to replace the
- * member.
+ * Describes an error that makes the prepared copy of etcd's data unusable. The message of a
+ * `StorageCorruptionError` isn't used, because it would wrongly tell the operator to replace the member.
  */
 export function whyUnusable(error: unknown): string {
   return error instanceof StorageCorruptionError
@@ -111,7 +130,7 @@ export function whyUnusable(error: unknown): string {
     : messageOf(error);
 }
 
-function ownerProblem(
+function findIdentityMismatch(
   { bookmark: { memberId, clusterId } }: PreparedRecord,
   etcd: EtcdDirectory,
 ): string | undefined {
@@ -119,18 +138,21 @@ function ownerProblem(
   return memberId === hexId(etcd.memberId) ? undefined : `they are of another member, ${memberId}`;
 }
 
-function fileProblem(directory: string, { files, isClosed }: PreparedRecord): string | undefined {
+function findChangedFile(directory: string, { files, isClosed }: PreparedRecord): string | undefined {
   for (const [name, stamp] of Object.entries(files)) {
-    const actual = fileStamp(join(preparedDirectory(directory), "state", name));
-    if (actual === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
-    if (actual !== undefined && actual !== stamp)
+    const actualStamp = readSizeAndMtime(join(preparedDirectory(directory), "state", name));
+    if (actualStamp === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
+    if (actualStamp !== undefined && actualStamp !== stamp)
       return `they are corrupt, or were copied: state/${name} has changed`;
   }
   return undefined;
 }
 
-/** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
-function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
+/**
+ * Returns why the copy doesn't match etcd's history, if so. A cluster that was restored from a snapshot has
+ * the same ids as before, so only its WAL or its database rows reveal the restore.
+ */
+function findHistoryMismatch({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
   const relation = etcd.withStore((store) => compareHistory(progress, store));
   if (relation === "other") return OTHER_HISTORY_REASON;
   if (etcd.hasBookmark(bookmark)) return undefined;
@@ -140,7 +162,7 @@ function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdDirect
     : "they are too old: neither etcd's log nor its history reaches back to them";
 }
 
-function fileStamp(path: string): string | undefined {
+function readSizeAndMtime(path: string): string | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return stats && `${stats.size} ${stats.mtimeNs}`;
 }

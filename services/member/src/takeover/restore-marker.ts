@@ -1,13 +1,13 @@
 /**
- * Distinguishes a restored etcd database that a member has already used from one that was copied over it
- * later.
+ * The text that a member writes into a restored etcd database once the member has used that database. A
+ * database without this text is a fresh restore.
  *
- * Two restores of one snapshot have equal bytes, and the marker beside the files survives such a copy. The
- * file times would show it, but a wrong clock or a backup that is put back falsifies them. So the member
- * writes a short text into the database itself, where it travels with the file. The text lies in the unused
- * rest of the first page, which etcd neither reads nor includes in a checksum.
+ * Nothing else can show the difference. Two restores of one snapshot have the same bytes. A marker file next
+ * to the database would survive when a new restore is copied over the database. File times are unreliable
+ * after a clock change or a file-level restore. The text is stored in the unused part of the first page,
+ * which etcd neither reads nor includes in a checksum.
  *
- * The files of an etcd that served until its takeover don't get this text, because they are not a restore.
+ * The database of an etcd that served until the takeover doesn't get this text, because it is not a restore.
  */
 import { join } from "node:path";
 import { InputFile } from "@quorate/etcd-data";
@@ -25,16 +25,20 @@ import { writeKeepingMtime } from "./stale-database";
 const MARKER_TEXT = Buffer.from(
   "A member of Quorate has gone on from this database. It lacks all writes since.",
 );
-/** The first page has at least 4096 bytes, of which etcd uses 80. */
-const OFFSET = 1024;
+/**
+ * The position of the marker text in the database's first page. That page has at least 4096 bytes, and etcd
+ * uses only the first 80.
+ */
+const MARKER_OFFSET = 1024;
 
 export function hasRestoreMarker(databasePath: string): boolean {
   using file = new InputFile(databasePath);
-  return MARKER_TEXT.equals(file.readAt(OFFSET, MARKER_TEXT.length));
+  return MARKER_TEXT.equals(file.readAt(MARKER_OFFSET, MARKER_TEXT.length));
 }
 
 /**
- * Marks the restored database in a data directory, if it has one, and records that no unmarked one is left.
+ * If the data directory has an etcd database that was restored from a snapshot, writes the marker text into
+ * that database. Either way, records that this step is done, so that it runs only once.
  *
  * @throws A file can't be written.
  */
@@ -43,10 +47,10 @@ export function markRestore(directory: string, walDir: string | undefined): void
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
   const paths = etcdPaths(directory, walDir);
   const log = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;
-  const entries = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
-  const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
+  const entryIds = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
+  const isRestored = entryIds.some((entry) => entry?.term === RESTORED_TERM);
   const writtenAt = isRestored
-    ? writeKeepingMtime(join(paths.snapshots, "db"), { offset: OFFSET, bytes: MARKER_TEXT })
+    ? writeKeepingMtime(join(paths.snapshots, "db"), { offset: MARKER_OFFSET, bytes: MARKER_TEXT })
     : undefined;
   changeRecord(nodeDir, (record) => ({
     ...record,

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 /**
- * What a takeover can tell about a directory that `etcdutl snapshot restore` has made, be it etcd's program
- * or Quorate's.
+ * Checks for a data directory that `etcdutl snapshot restore` has created, with either etcd's or Quorate's
+ * version of that tool.
  */
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -16,27 +16,28 @@ import { changeOf, type EtcdStore } from "./etcd-store";
 export const KEEP_REVISIONS_FILE = "keep-revisions";
 
 /**
- * Whether no etcd has served from the restored data. Once one has, its clients rely on the revisions, and a
- * takeover continues them.
+ * Returns true if the directory was restored from a snapshot, and no etcd has served from it since. Once an
+ * etcd has served, clients rely on its revisions, so Quorate must continue those revisions.
  */
 export function isUnusedRestore({ log }: EtcdDirectory): boolean {
   return log.last?.term === RESTORED_TERM && log.snapshots.some(({ term }) => term === RESTORED_TERM);
 }
 
 /**
- * Whether the new cluster must bump its revision: the restore has left the revision as it was, and nobody has
- * asked to keep it.
+ * Returns true if the new cluster must bump its revision: the directory is a fresh snapshot restore, made
+ * with neither `--bump-revision` nor `--keep-revisions`.
  */
 export function needsRevisionBump(directory: EtcdDirectory): boolean {
-  const isKept = existsSync(join(dirname(directory.paths.snapshots), KEEP_REVISIONS_FILE));
-  return isUnusedRestore(directory) && !isKept && !directory.withStore(isJustBumped);
+  const keepsRevisions = existsSync(join(dirname(directory.paths.snapshots), KEEP_REVISIONS_FILE));
+  return isUnusedRestore(directory) && !keepsRevisions && !directory.withStore(wasBumpedByLatestRestore);
 }
 
 /**
- * `--bump-revision` adds a revision without a key, and schedules its compaction. If that is finished, an
- * earlier restore has added it.
+ * Returns true if the latest restore used `--bump-revision`. That flag adds a revision without a key, and
+ * schedules a compaction at that revision. If the compaction has already finished, the revision came from an
+ * earlier restore.
  */
-function isJustBumped({ history, revision, finishedCompaction }: EtcdStore): boolean {
-  const [last] = history.changes(revision);
-  return last !== undefined && changeOf(last) === undefined && finishedCompaction < revision;
+function wasBumpedByLatestRestore({ history, revision, finishedCompaction }: EtcdStore): boolean {
+  const [lastChange] = history.changes(revision);
+  return lastChange !== undefined && changeOf(lastChange) === undefined && finishedCompaction < revision;
 }

@@ -42,9 +42,9 @@ interface Dependencies {
 }
 
 /**
- * Makes the rest of a data directory fit its directory `member`, which operators replace or remove as they do
- * for etcd. No data are deleted. Each step follows from what is on disk, so the next start goes on where a
- * killed one has ended.
+ * Reconciles a data directory with its subdirectory `member/`, which operators replace or remove as they
+ * would for etcd. No data are deleted. Each step depends only on what is on disk, so the next start resumes
+ * after a crash.
  *
  * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
@@ -54,42 +54,43 @@ export async function settleDirectory(
   { logger }: Dependencies,
 ): Promise<void> {
   const { directory } = options;
-  const member = join(directory, "member");
+  const memberDir = join(directory, "member");
   const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   for (const candidate of [directory, dataDir]) assertNotInUse(candidate);
   if (options.autoHeal === true && !hasTakenOver(directory)) quarantineCorruptIdentity(directory, { logger });
   const verdict = classifyDataDirectory(options);
   if (verdict.kind === "refused") {
-    // Whoever moves `member` away after this refusal has chosen the data of Quorate.
+    // Remove the markers, so that an operator who moves `member/` away after this error keeps using Quorate's
+    // data.
     if (verdict.problem.kind === "diverged") removeTakeoverMarkers(dataDir);
     throw new StoredMemberError(describeDirectoryProblem(directory, verdict.problem));
   }
-  if (verdict.kind === "ignored") quarantineIgnored(directory, { logger });
+  if (verdict.kind === "ignored") quarantineIgnoredMemberDirectory(directory, { logger });
   if (verdict.kind === "outdated")
-    await quarantineFormer(options, DIRECTORY_CHANGE_TEXTS[verdict.change], { logger });
+    await quarantineFormerData(options, DIRECTORY_CHANGE_TEXTS[verdict.change], { logger });
   const wasRestoredFromQuarantine = !hasTakenOver(directory) && restoreFromQuarantine(directory, { logger });
-  // etcd may have run on that `member` meanwhile.
+  // Check the directory again, because etcd may have run on the returned `member/` in the meantime.
   if (wasRestoredFromQuarantine) return settleDirectory(options, { logger });
   repairOverlaidData(join(resolveMemberDirectory(directory), "member"), logger);
   if (hasTakenOver(directory)) {
-    // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can
-    // be removed or replaced.
+    // Writing the markers also recreates `member/` if an operator deleted it to free disk space. The operator
+    // can then still remove or replace `member/` to reset the member.
     return tryMarkTakeover(directory, { logger });
   }
-  if (classifyMemberContents(directory) === "nothing") removeTakeoverMarkers(member);
+  if (classifyMemberContents(directory) === "nothing") removeTakeoverMarkers(memberDir);
   if (classifyMemberContents(directory) === "quorate" && isEtcdDirectory(directory))
     logger.warn(
       "etcd has run in this directory, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
         "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
-      { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
+      { snap: join(memberDir, "snap"), wal: options.walDir ?? join(memberDir, "wal") },
     );
-  if (hasActiveLog(member) && readMember(directory) === undefined)
-    await writeMember(directory, await readIdentityFromData(member));
+  if (hasActiveLog(memberDir) && readMember(directory) === undefined)
+    await writeMember(directory, await readIdentityFromData(memberDir));
 }
 
 /**
- * Writes the takeover markers, and only warns if that fails. A member must also start on a full disk, or if
- * it may only read etcd's files.
+ * Writes the markers that link etcd's `member/` to Quorate's directory, and only warns if that fails. A
+ * member must also start if the disk is full or etcd's files are read-only.
  */
 export function tryMarkTakeover(directory: string, { logger }: Dependencies): void {
   try {
@@ -106,59 +107,62 @@ export function tryMarkTakeover(directory: string, { logger }: Dependencies): vo
   }
 }
 
-async function quarantineFormer(
+async function quarantineFormerData(
   options: MemberDirectoryOptions,
-  why: string,
+  reason: string,
   { logger }: Dependencies,
 ): Promise<void> {
   const { directory } = options;
-  const member = join(directory, "member");
+  const memberDir = join(directory, "member");
   const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   const contents = classifyMemberContents(directory);
-  // New data that can't be read are refused before anything is changed.
+  // Read the new data first: if they are unreadable, the start fails before anything is changed.
   if (contents === "etcd") readEtcdDirectory(options);
-  const newIdentity = contents === "quorate" ? await readIdentityFromData(member) : undefined;
-  const quarantinePath = nextFormerPath(directory);
+  const newIdentity = contents === "quorate" ? await readIdentityFromData(memberDir) : undefined;
+  const quarantinePath = nextQuarantinePath(directory);
   if (hasTakenOver(directory)) {
     const marker = expectedTakeoverMarker(dataDir);
-    if (marker !== undefined) removeTakeoverMarkers(member, [marker]);
-    move(directory, dataDir, quarantinePath);
+    if (marker !== undefined) removeTakeoverMarkers(memberDir, [marker]);
+    renameAndSync(directory, dataDir, quarantinePath);
     logger.warn(
-      `${why}, so the former data of this member are quarantined. Delete them when you need them no more`,
+      `${reason}, so the former data of this member are quarantined. Delete them when you need them no more`,
       { aside: quarantinePath },
     );
-    // A `member.json` beside `member` may be that of the new data, or a stale one.
-    if (classifyDataDirectory(options).kind === "outdated") await quarantineFormer(options, why, { logger });
+    // Classify the directory again: the `member.json` next to `member/` may belong to the new data, or may be
+    // stale.
+    if (classifyDataDirectory(options).kind === "outdated") await quarantineFormerData(options, reason, { logger });
     return;
   }
-  // Only the anchor is that of another member, which the start will report.
-  const stored = readMember(directory)!;
-  if (newIdentity?.memberId === stored.memberId && newIdentity.clusterId === stored.clusterId) return;
-  // After a takeover the broker's files are in Quorate's directory.
+  // If the identities match, only the anchor file (term, vote and log end) belongs to another member. The
+  // start reports that later.
+  const storedIdentity = readMember(directory)!;
+  if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId) return;
+  // If `member/` holds etcd's data, `broker` is quarantined too, because a takeover keeps the broker's files
+  // in Quorate's subdirectory.
   moveInto(quarantinePath, directory, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
-  logger.warn(`${why}, and the former data with it. The former identity of this member is quarantined`, {
+  logger.warn(`${reason}, and the former data with it. The former identity of this member is quarantined`, {
     aside: quarantinePath,
   });
 }
 
 /**
- * Quarantines a corrupt `member.json`. The data say who the member is, so the file is then recreated from
- * them.
+ * Quarantines a corrupt `member.json`. The member's databases also contain its identity, so the file is
+ * recreated from them later.
  */
 function quarantineCorruptIdentity(directory: string, { logger }: Dependencies): void {
   try {
     readMember(directory);
   } catch (error) {
     if (error instanceof StorageFormatError) throw error; // a newer build wrote it
-    const quarantinePath = nextFormerPath(directory);
+    const quarantinePath = nextQuarantinePath(directory);
     moveInto(quarantinePath, directory, [MEMBER_FILE]);
     logger.warn(`healing: the corrupt ${MEMBER_FILE} is quarantined`, { path: quarantinePath, error });
   }
 }
 
-function quarantineIgnored(directory: string, { logger }: Dependencies): void {
-  const quarantinePath = nextFormerPath(directory);
-  move(directory, join(directory, "member"), quarantinePath);
+function quarantineIgnoredMemberDirectory(directory: string, { logger }: Dependencies): void {
+  const quarantinePath = nextQuarantinePath(directory);
+  renameAndSync(directory, join(directory, "member"), quarantinePath);
   logger.warn(
     "member/ was replaced, but this member has gone on with the former data since. These stay in use, and that directory is quarantined. " +
       "To serve it, put it in the place of member/ again",
@@ -167,54 +171,55 @@ function quarantineIgnored(directory: string, { logger }: Dependencies): void {
 }
 
 /**
- * Brings quarantined data back into use if the `member` that they were taken over from is put back. That
- * directory stands for all writes since the takeover too.
+ * Moves Quorate's quarantined data back into use, if the operator has put back the etcd directory `member/`
+ * from which they were converted. Putting `member/` back is meant to bring back all writes since the takeover
+ * too.
  */
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
   const markers = listTakeoverMarkers(join(directory, "member"));
   if (markers.length === 0) return false;
-  const from = namesWithPrefix(directory, FORMER_PREFIX)
+  const quarantinePath = namesWithPrefix(directory, FORMER_PREFIX)
     .map((name) => join(directory, name))
     .find((candidate) => markers.some((marker) => marker === expectedTakeoverMarker(candidate)));
-  if (from === undefined) return false;
-  assertNotInUse(from);
+  if (quarantinePath === undefined) return false;
+  assertNotInUse(quarantinePath);
   const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
-  if (existsSync(dataDir)) move(directory, dataDir, nextFormerPath(directory));
-  move(directory, from, dataDir);
+  if (existsSync(dataDir)) renameAndSync(directory, dataDir, nextQuarantinePath(directory));
+  renameAndSync(directory, quarantinePath, dataDir);
   logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
-    from,
+    from: quarantinePath,
   });
   return true;
 }
 
 /**
- * Reads a member's identity from its data. `member.json` is beside `member`, so it is missing if only that
- * directory was copied in.
+ * Reads a member's identity from its databases. This is needed if an operator has copied in only `member/`,
+ * because `member.json` is outside that directory.
  */
-async function readIdentityFromData(member: string): Promise<Identity> {
-  const { identity, members } = await readIdentityFromDatabases(member);
+async function readIdentityFromData(memberDir: string): Promise<Identity> {
+  const { identity, members } = await readIdentityFromDatabases(memberDir);
   const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
   const peers = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
   return { name, memberId, clusterId, cluster, origin: "founder", hasRun: true, peers };
 }
 
 /**
- * Throws if a member is running in this directory. Otherwise a second process would replace the files of that
- * member's broker before it finds the data locked.
+ * Throws if a member is running in this directory. Without this early check, a second process would overwrite
+ * the running member's broker files before it noticed the database lock.
  */
 function assertNotInUse(dataDir: string): void {
-  const holder = lockHolder(join(dataDir, "member", LOG_DIRECTORY, "LOCK"));
-  if (holder === undefined) return;
+  const lockHolderPid = lockHolder(join(dataDir, "member", LOG_DIRECTORY, "LOCK"));
+  if (lockHolderPid === undefined) return;
   throw new StorageLockedError(
-    `A member runs already in ${dataDir} (process ${holder}). Stop it first, or give another --data-dir.`,
+    `A member runs already in ${dataDir} (process ${lockHolderPid}). Stop it first, or give another --data-dir.`,
   );
 }
 
-function nextFormerPath(directory: string): string {
+function nextQuarantinePath(directory: string): string {
   return join(directory, nextFormerName(directory));
 }
 
-function move(directory: string, from: string, to: string): void {
+function renameAndSync(directory: string, from: string, to: string): void {
   renameSync(from, to);
   syncDirectory(directory);
 }

@@ -12,7 +12,8 @@ import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
 /**
- * Marks the database that etcd has left in a directory that was taken over. See `stale-marker.ts`.
+ * Writes a stale marker into etcd's database file after Quorate has taken over the directory, because that
+ * file gets no more writes. See `stale-marker.ts`.
  *
  * @throws The file can't be read or written.
  */
@@ -30,10 +31,10 @@ export function stalenessAt(databasePath: string): Staleness | undefined {
 }
 
 /**
- * Writes bytes into a database file, and keeps its modification time, because a later one would look like a
- * new restore.
+ * Writes bytes into a database file, and preserves the file's modification time. A newer time would make the
+ * file look like a new restore.
  *
- * @returns That time.
+ * @returns The preserved modification time, in milliseconds.
  */
 export function writeKeepingMtime(
   databasePath: string,

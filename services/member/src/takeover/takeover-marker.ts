@@ -6,36 +6,41 @@ import { syncDirectory } from "@quorate/files";
 import { readRecord } from "@quorate/member-directory";
 
 /**
- * A takeover marker is an empty directory with the same name in etcd's `member` and in Quorate's directory.
- * It says that the two belong together. Contents, inodes and times can't say that: a snapshot that is
- * restored twice gives the same bytes, and a copy of the directory changes the rest. etcd ignores the marker.
+ * The name prefix of takeover markers. A marker is an empty directory that has the same name in etcd's
+ * `member/` and in Quorate's directory, and so shows that the two belong together. Contents, inodes and file
+ * times can't show that: restoring a snapshot twice gives the same bytes, and copying a directory changes
+ * inodes and times. etcd ignores the marker.
  */
 
-const PREFIX = "taken-over-";
+const MARKER_PREFIX = "taken-over-";
 
 export function isTakeoverMarker(name: string): boolean {
-  return name.startsWith(PREFIX);
+  return name.startsWith(MARKER_PREFIX);
 }
 
 export function listTakeoverMarkers(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter(isTakeoverMarker) : [];
 }
 
-/** Returns the marker that `member` has if it belongs to Quorate's directory `dataDir`. */
+/**
+ * Returns the name of the takeover marker that etcd's `member/` must have if it belongs to Quorate's
+ * directory `dataDir`.
+ */
 export function expectedTakeoverMarker(dataDir: string): string | undefined {
   const [marker] = listTakeoverMarkers(dataDir);
   if (marker !== undefined) return marker;
-  // With this name, a start that was killed between writing the two markers still recognizes the first one.
+  // The name is derived from the directory id. So if the process is killed between writing the two markers,
+  // the next start still recognizes the first marker.
   const directoryId = readRecord(join(dataDir, "member")).directoryId;
-  return directoryId && PREFIX + directoryId;
+  return directoryId && MARKER_PREFIX + directoryId;
 }
 
 /**
- * Writes both markers. That in `member` comes first, because a marker in `dataDir` alone means that `member`
- * was replaced.
+ * Writes the takeover marker into etcd's `member/`, and then into `dataDir`. The order matters, because a
+ * marker only in `dataDir` means that the operator has replaced `member/`.
  */
 export function markTakeover(directory: string, dataDir: string): void {
-  const marker = expectedTakeoverMarker(dataDir) ?? PREFIX + randomUUID();
+  const marker = expectedTakeoverMarker(dataDir) ?? MARKER_PREFIX + randomUUID();
   for (const parent of [join(directory, "member"), dataDir]) {
     if (existsSync(join(parent, marker))) continue;
     mkdirSync(join(parent, marker), { recursive: true, mode: 0o700 });
@@ -45,7 +50,7 @@ export function markTakeover(directory: string, dataDir: string): void {
 }
 
 export function removeTakeoverMarkers(directory: string, markers = listTakeoverMarkers(directory)): void {
-  const present = markers.filter((marker) => existsSync(join(directory, marker)));
-  for (const marker of present) rmSync(join(directory, marker), { recursive: true });
-  if (present.length > 0) syncDirectory(directory);
+  const existingMarkers = markers.filter((marker) => existsSync(join(directory, marker)));
+  for (const marker of existingMarkers) rmSync(join(directory, marker), { recursive: true });
+  if (existingMarkers.length > 0) syncDirectory(directory);
 }

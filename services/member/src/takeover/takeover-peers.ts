@@ -7,27 +7,30 @@ import * as z from "zod";
 import type { BallotRequest, TakeoverReport } from "./ballot";
 import { decodeBallotRequest, encodeBallotRequest, REPORT, reportFields } from "./ballot-text";
 
-/** The response of another member. */
+/** Another member's response while the members agree on whose etcd data the new cluster continues from. */
 export type PeerResponse =
   /** The member is also taking over data of etcd. */
   | { readonly kind: "report"; readonly report: TakeoverReport; readonly agrees: boolean }
   /**
-   * The member is already running, so the choice was made. If it is the source, `directories` are those of
-   * the choice.
+   * The member already runs as Quorate, so the source member (whose data the cluster continues from) was
+   * chosen. If the responder is that source, `directories` has the data directory id of each member that took
+   * part in the choice.
    */
   | {
       readonly kind: "running";
       readonly clusterId: bigint | undefined;
       readonly directories: ReadonlyMap<bigint, string>;
     }
-  /** Its data directory is empty. */
+  /** The member's data directory is empty. */
   | { readonly kind: "empty" }
   | { readonly kind: "none" };
 
 export interface TakeoverPeersOptions {
   readonly self: bigint;
   readonly clusterId: bigint;
-  /** Handles a request. What it has promised must be on disk when it returns. */
+  /**
+   * Handles a Paxos request from another member. Any promise must be on disk before this function returns.
+   */
   readonly handleRequest: (request: BallotRequest) => {
     readonly report: TakeoverReport;
     readonly agrees: boolean;
@@ -45,8 +48,9 @@ const PEER_RESPONSE = z.object({
 const RESPONSE_TIMEOUT_MS = 500;
 
 /**
- * The connection between the members of a stopped etcd cluster. It uses the bootstrap subjects, so that an
- * initial member with an empty disk learns that data exist, and members that are already running respond.
+ * Carries the messages between the members of a stopped etcd cluster while they switch to Quorate. It uses
+ * the NATS subjects of a cluster bootstrap, for two reasons: an initial member with an empty disk learns
+ * there that data exist, and members that already run respond there.
  */
 export class TakeoverPeers implements Disposable {
   readonly #subscription: Subscription;
@@ -56,24 +60,24 @@ export class TakeoverPeers implements Disposable {
     private readonly options: TakeoverPeersOptions,
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
-    const { self, clusterId, handleRequest: respond } = options;
-    // Each initial member gets a response, also one that asks for no ballot.
-    const read = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
+    const { self, clusterId, handleRequest } = options;
+    // Respond to every initial member, even if its message is not a Paxos ballot request.
+    const decodeRequest = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
     this.#subscription = serveBootstrapSubject(
       dependencies,
       self,
-      ["founders", read],
-      ({ question }, reply) => {
-        const { report, agrees } = respond(question ?? { kind: "report" });
-        const copy = {
+      ["founders", decodeRequest],
+      ({ question: ballotRequest }, reply) => {
+        const { report, agrees } = handleRequest(ballotRequest ?? { kind: "report" });
+        const dataSummary = {
           clusterId: hexId(clusterId),
           revision: 0,
           lastIndex: report.last.index,
           appliedIndex: report.last.index,
           hasLeader: false,
         };
-        const takeover = question && { report: reportFields(report), agrees };
-        reply({ state: "begun", copy, takeover });
+        const takeover = ballotRequest && { report: reportFields(report), agrees };
+        reply({ state: "begun", copy: dataSummary, takeover });
       },
     );
   }
@@ -84,8 +88,8 @@ export class TakeoverPeers implements Disposable {
 
   /** Sends a request to all members at once, and waits for half a second at most. */
   broadcast(members: readonly bigint[], request: BallotRequest): Promise<ReadonlyMap<bigint, PeerResponse>> {
-    const pending = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
-    return Promise.all(pending).then((responses) => new Map(responses));
+    const pendingResponses = members.map(async (id) => [id, await this.#requestFrom(id, request)] as const);
+    return Promise.all(pendingResponses).then((responses) => new Map(responses));
   }
 
   async #requestFrom(id: bigint, request: BallotRequest): Promise<PeerResponse> {

@@ -10,7 +10,10 @@ import { ACCEPTOR } from "./ballot-text";
 
 /** The state of a member that takes over data of etcd, stored in `takeover.json` beside its own data. */
 export interface TakeoverRecord {
-  /** The end of etcd's log when the takeover began. If it is elsewhere later, etcd has run again. */
+  /**
+   * The last entry of etcd's log when the takeover began. If the log later ends at another entry, etcd has
+   * run again.
+   */
   readonly etcd: EtcdEntryId;
   readonly acceptor: Acceptor;
 }
@@ -21,7 +24,9 @@ const TAKEOVER_JSON = {
 };
 
 /**
- * @returns `undefined` before the first start.
+ * Reads `takeover.json`.
+ *
+ * @returns `undefined` before the member's first start.
  * @throws {StoredMemberError} The file is corrupt, or a newer build wrote it.
  */
 export function readTakeover(dataDir: string): TakeoverRecord | undefined {
@@ -29,14 +34,15 @@ export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   try {
     return readJsonFile(path, TAKEOVER_JSON);
   } catch (error) {
-    // Another choice than before could lose data, so the member must not start over by itself.
+    // The file holds this member's Paxos state. Starting over without it could choose another member's data
+    // than before, and lose writes.
     throw new StoredMemberError(
       `${path}, which says whose data of etcd the cluster continues, can't be read: ${(error as Error).message}. Restore the file from a copy.`,
     );
   }
 }
 
-/** Writes the file and syncs it. */
+/** Writes and syncs `takeover.json`. */
 export function writeTakeover(dataDir: string, { etcd, acceptor }: TakeoverRecord): void {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   writeJsonFile(join(dataDir, TAKEOVER_FILE), TAKEOVER_JSON, { etcd, acceptor });

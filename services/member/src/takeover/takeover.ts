@@ -31,32 +31,39 @@ export interface TakeoverOptions {
   readonly directory: EtcdDirectory;
   /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
-  /** The raft-node's directory in it. */
+  /** The raft-node's directory inside `dataDir`. */
   readonly nodeDir: string;
   readonly electionTimeoutMs: number;
-  /** Set by `--force-new-cluster`: this member's data count, whatever the others have. */
+  /**
+   * Set by `--force-new-cluster`: the new cluster uses this member's data, whatever the other members have.
+   */
   readonly isAlone?: boolean;
-  /** See `ConversionOptions`. */
+  /** Keeps the revisions of a restored snapshot, instead of bumping them. See `ConversionOptions`. */
   readonly keepRevisions?: boolean | undefined;
 }
 
 export interface TakeoverDependencies {
-  /** Called only if etcd's cluster has other members. */
+  /** Connects to the other members. Called only if etcd's cluster has more than one member. */
   readonly connect: () => Promise<{
     readonly transport: Transport;
     readonly subjects: Subjects;
     readonly cluster: MemberListClient;
   }>;
   /**
-   * Called while no choice is known.
+   * Checks that the other members use the same cluster name. Called until the members have chosen whose data
+   * to continue from.
    *
    * @throws {OtherClusterNameError} The other members use another cluster name.
    */
   readonly checkName?: () => void;
-  /** Another connection, whose responses only members can read. It may stay open after the takeover. */
+  /**
+   * Opens a second broker connection, whose responses only members can read. The connection may stay open
+   * after the takeover.
+   */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
   /**
-   * Stores the identity of the member. With `hasData`, the member must never start without its data again.
+   * Stores the member's identity on disk. If `hasData` is true, the member must never again start without its
+   * data.
    */
   readonly storeIdentity: (hasData: boolean) => Promise<void>;
   readonly clock: Clock;
@@ -70,110 +77,125 @@ interface FollowerContext {
 }
 type ResponsesByMember = ReadonlyMap<bigint, PeerResponse>;
 
-/** Clients wait meanwhile, so the members ask each other often. */
-const PAUSE_MS = 40;
-/** The source serves its handover for this long. Members that come later get a snapshot. */
+/**
+ * The pause between two rounds of requests to the other members. It is short, because clients aren't served
+ * until the takeover ends.
+ */
+const PEER_POLL_MS = 40;
+/**
+ * How long the member whose data were chosen offers the end of its etcd log (the handover) to the others.
+ * Members that start later get a snapshot instead.
+ */
 const HANDOVER_SERVE_MS = 3_600_000;
 /**
- * The maximum number of etcd's WAL files that the source reads for a member that is behind. It responds to
- * nothing else meanwhile.
+ * The maximum number of etcd WAL files that the chosen member reads to serve a lagging member. The chosen
+ * member handles no other requests while it reads.
  */
 const HANDOVER_FILES_MAX = 3;
 /**
- * How long a member asks a running cluster for a handover. The source's broker may connect seconds after that
- * of another member.
+ * How long a member keeps asking a running cluster for the end of the chosen etcd log (the handover). The
+ * broker of the member that has this log may connect seconds later than the other brokers.
  */
 const HANDOVER_WAIT_MS = 15_000;
 const HANDOVER_POLL_MS = 200;
-/** How often a member asks for a handover while it can reach the others. */
+/**
+ * The maximum number of failed requests for the handover. A request counts only if the members that were
+ * asked are reachable.
+ */
 const HANDOVER_ATTEMPTS = 3;
 /**
- * How long a member waits for the same thing before it logs that. Members rarely start at the same moment.
+ * How long a member waits for the same condition before it logs a warning. Short waits are normal, because
+ * members rarely start at the same moment.
  */
 const WAIT_LOG_DELAY_MS = 5000;
 const WAIT_LOG_INTERVAL_MS = 30_000;
 
 /**
- * The first start on data that etcd has left. Each member converts its database, and meanwhile they agree
- * whose log the new cluster continues. That member, the source, gives the others the rest of its log. One
- * whose state then differs begins without data, and gets a snapshot.
+ * Runs a member's first start on a data directory that etcd has left. Each member converts its etcd database.
+ * Meanwhile the members agree on whose log the new cluster continues from. That member (the source) sends the
+ * others the log entries that they lack. A member whose state still differs starts without data, and gets a
+ * snapshot.
  *
- * Each step is on disk before the next one, so a member that ends at any point goes on from there.
+ * Each step is on disk before the next one begins, so a member can resume after a crash at any point.
  */
 export class Takeover {
-  readonly #directory: EtcdDirectory;
+  readonly #etcdDirectory: EtcdDirectory;
   readonly #directoryId: string;
   readonly #restoredRevision: number | undefined;
   #record: TakeoverRecord;
-  /** What this member waits for, and when it says so next. */
-  #waiting = { text: "", logAt: Infinity };
+  /**
+   * The message that says what this member is waiting for, and the time at which that message is logged next.
+   */
+  #waitWarning = { text: "", logAt: Infinity };
 
   constructor(
     private readonly options: TakeoverOptions,
     private readonly dependencies: TakeoverDependencies,
   ) {
     const { directory, dataDir, nodeDir } = options;
-    this.#directory = directory;
+    this.#etcdDirectory = directory;
     this.#restoredRevision = isUnusedRestore(directory)
       ? directory.withStore(({ revision }) => revision)
       : undefined;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, directory.last);
-    // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
+    // This member has already run as Quorate, but its Raft log is missing. Its remaining state may be the
+    // only copy, and converting etcd's data again would overwrite that state.
     if (readRecord(nodeDir).membership.state === "active") throw this.#lostDataError();
     this.#directoryId = ensureDirectoryId(nodeDir);
   }
 
   /** @throws {StoredMemberError} This member must not start. */
   async run(): Promise<void> {
-    const { memberId, clusterId, members } = this.#directory;
+    const { memberId, clusterId, members } = this.#etcdDirectory;
     await using conversion = new Conversion(this.options, this.dependencies);
-    const others = members.all.map(({ id }) => id).filter((id) => id !== memberId);
-    if (others.length === 0 || this.options.isAlone === true) {
+    const otherMemberIds = members.all.map(({ id }) => id).filter((id) => id !== memberId);
+    if (otherMemberIds.length === 0 || this.options.isAlone === true) {
       this.#saveChoice({ source: memberId, directories: new Map([[memberId, this.#directoryId]]) });
       return void (await this.#runAsSource(conversion));
     }
     const { clock } = this.dependencies;
     await using stack = new AsyncDisposableStack();
-    const [connection, asNode] = await Promise.all([
+    const [connection, nodeConnection] = await Promise.all([
       this.dependencies.connect(),
       this.dependencies.connectAsNode(),
     ]);
-    const handovers = stack.use(new HandoverService({ memberId, clusterId }, asNode));
+    const handoverService = stack.use(new HandoverService({ memberId, clusterId }, nodeConnection));
     using peers = new TakeoverPeers(
-      { self: memberId, clusterId, handleRequest: (question) => this.#handleRequest(question) },
+      { self: memberId, clusterId, handleRequest: (request) => this.#handleRequest(request) },
       connection,
     );
     for (;;) {
-      const responses = await peers.broadcast(others, { kind: "report" });
+      const responses = await peers.broadcast(otherMemberIds, { kind: "report" });
       if (await this.#mayJoin(responses, connection))
-        return await this.#follow(await this.#findServingSource(others, peers, handovers), {
+        return await this.#runAsFollower(await this.#findServingSource(otherMemberIds, peers, handoverService), {
           conversion,
-          handovers,
+          handovers: handoverService,
         });
-      if (this.#choice === undefined)
-        await this.#choose(responses, (question) => peers.broadcast(others, question));
-      const choice = this.#choice;
+      if (this.#sourceChoice === undefined)
+        await this.#chooseSource(responses, (request) => peers.broadcast(otherMemberIds, request));
+      const choice = this.#sourceChoice;
       if (choice?.source === memberId) {
-        handovers.serve(await this.#runAsSource(conversion));
+        handoverService.serve(await this.#runAsSource(conversion));
         const resources = stack.move();
         return void clock.setTimer(HANDOVER_SERVE_MS, () => void resources.disposeAsync());
       }
-      if (this.#choice === undefined) this.dependencies.checkName?.();
-      // A member that took part with this directory has never run, so it needn't wait until the source does.
-      const tookPart = choice?.directories.get(memberId) === this.#directoryId;
-      if (tookPart && (await handovers.isReady(choice.source)))
-        return await this.#follow(choice.source, { conversion, handovers });
+      if (this.#sourceChoice === undefined) this.dependencies.checkName?.();
+      // If this member took part in choosing the source with its current data directory, it has never run as
+      // Quorate. So it needn't wait until the source member is running.
+      const tookPartInChoice = choice?.directories.get(memberId) === this.#directoryId;
+      if (tookPartInChoice && (await handoverService.isReady(choice.source)))
+        return await this.#runAsFollower(choice.source, { conversion, handovers: handoverService });
       this.#logWaiting(responses);
-      await pause(PAUSE_MS, clock);
+      await pause(PEER_POLL_MS, clock);
     }
   }
 
-  get #choice(): SourceChoice | undefined {
+  get #sourceChoice(): SourceChoice | undefined {
     return this.#record.acceptor.chosen;
   }
 
-  get #report(): TakeoverReport {
-    const { memberId, last, voters } = this.#directory;
+  get #ownReport(): TakeoverReport {
+    const { memberId, last, voters } = this.#etcdDirectory;
     return {
       memberId,
       directoryId: this.#directoryId,
@@ -188,7 +210,7 @@ export class Takeover {
   #handleRequest(request: BallotRequest): { readonly report: TakeoverReport; readonly agrees: boolean } {
     const { acceptor, agrees } = handleBallotRequest(this.#record.acceptor, request);
     this.#saveRecord({ ...this.#record, acceptor });
-    return { report: this.#report, agrees };
+    return { report: this.#ownReport, agrees };
   }
 
   #saveChoice(chosen: SourceChoice): void {
@@ -203,60 +225,63 @@ export class Takeover {
     this.#record = record;
   }
 
-  /** Learns the choice from another member, or proposes one. */
-  async #choose(
+  /**
+   * Learns from the other members which member's data were chosen, or else proposes a source member by Paxos.
+   */
+  async #chooseSource(
     responses: ResponsesByMember,
-    broadcast: (question: BallotRequest) => Promise<ResponsesByMember>,
+    broadcast: (request: BallotRequest) => Promise<ResponsesByMember>,
   ): Promise<void> {
-    const reports = [this.#report, ...reportsIn(responses)];
+    const reports = [this.#ownReport, ...extractReports(responses)];
     if (areFromDifferentSnapshots(reports)) return;
-    const { memberId: source } = this.#directory;
-    // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority
-    // would have.
+    const { memberId: source } = this.#etcdDirectory;
+    // A restored member may choose itself if all other members have empty disks. No other member has data,
+    // and a fresh restore has no later writes that a majority would be needed to find.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
       return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
-    const chosen = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
-    if (chosen !== undefined) return this.#saveChoice(chosen);
-    const choice = await proposeSource(source, reports, async (question) => {
-      const own = this.#handleRequest(question);
-      return own.agrees ? [own.report, ...reportsIn(await broadcast(question), true)] : [];
+    const existingChoice = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
+    if (existingChoice !== undefined) return this.#saveChoice(existingChoice);
+    const choice = await proposeSource(source, reports, async (request) => {
+      const ownResponse = this.#handleRequest(request);
+      return ownResponse.agrees ? [ownResponse.report, ...extractReports(await broadcast(request), true)] : [];
     });
     if (choice !== undefined) this.#saveChoice(choice);
   }
 
   /**
-   * Whether this member may begin without data. The source must run, because nobody else has the state. And
-   * this member must never have run: an empty member that has forgotten its votes and entries could make the
+   * Returns whether this member may join the cluster, even without data. Two conditions must hold. The
+   * cluster must already be running, because only the source member has the chosen state. And this member
+   * must never have run as Quorate: a member that has forgotten its votes and log entries could make the
    * cluster lose writes.
    */
   async #mayJoin(responses: ResponsesByMember, { cluster }: Connection): Promise<boolean> {
-    const { memberId, clusterId } = this.#directory;
-    const running = [...responses].flatMap(([id, response]) =>
+    const { memberId, clusterId } = this.#etcdDirectory;
+    const runningMembers = [...responses].flatMap(([id, response]) =>
       response.kind === "running" ? [{ id, ...response }] : [],
     );
-    const foreignMember = running.find(
+    const foreignMember = runningMembers.find(
       (other) => other.clusterId !== undefined && other.clusterId !== clusterId,
     );
     if (foreignMember !== undefined)
       throw new StoredMemberError(
-        `Cannot take over the data of ${String(this.#directory)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +
+        `Cannot take over the data of ${String(this.#etcdDirectory)}: ${this.#nameOf(foreignMember.id)} runs in the cluster ` +
           `${hexId(foreignMember.clusterId!)}. If that was made with --force-new-cluster, add this member again. Otherwise give each cluster an --initial-cluster-token of its own.`,
       );
-    if (running.length === 0) return false;
-    if (this.#choice?.source === memberId) throw this.#lostDataError();
-    const directory =
-      running.map(({ directories }) => directories.get(memberId)).find((id) => id !== undefined) ??
-      this.#choice?.directories.get(memberId);
-    if (directory !== undefined && directory !== this.#directoryId) throw this.#lostDataError();
-    if (directory !== undefined) return true;
-    // It was down when the others chose. Only the cluster knows whether it has run since then, and the
-    // cluster may need its vote.
-    const runningIds = running.map(({ id }) => id);
-    const list =
+    if (runningMembers.length === 0) return false;
+    if (this.#sourceChoice?.source === memberId) throw this.#lostDataError();
+    const recordedDirectoryId =
+      runningMembers.map(({ directories }) => directories.get(memberId)).find((id) => id !== undefined) ??
+      this.#sourceChoice?.directories.get(memberId);
+    if (recordedDirectoryId !== undefined && recordedDirectoryId !== this.#directoryId) throw this.#lostDataError();
+    if (recordedDirectoryId !== undefined) return true;
+    // This member was down when the others chose the source. Only the running cluster knows whether this
+    // member has run since then, and the cluster may need this member's vote to elect a leader.
+    const runningIds = runningMembers.map(({ id }) => id);
+    const memberList =
       (await cluster.confirmedMembers()) ??
       reportForAwaitedVoter(await cluster.reports(runningIds), ({ id }) => id === memberId);
-    if (list === undefined) return false;
-    const self = list.members.find(({ id }) => id === memberId);
+    if (memberList === undefined) return false;
+    const self = memberList.members.find(({ id }) => id === memberId);
     if (self === undefined)
       throw new StoredMemberError(
         `Cannot start ${this.options.name}: the cluster runs, and has removed this member. Add it again, and start it with an empty directory.`,
@@ -266,7 +291,7 @@ export class Takeover {
   }
 
   async #runAsSource(conversion: Conversion): Promise<ServedSourceState> {
-    const directory = this.#directory;
+    const directory = this.#etcdDirectory;
     this.dependencies.logger.info("taking over the data of etcd", {
       member: hexId(directory.memberId),
       cluster: hexId(directory.clusterId),
@@ -274,9 +299,9 @@ export class Takeover {
       entriesBehindDatabase: directory.unappliedEntries.length,
       into: this.options.dataDir,
     });
-    const { directories } = this.#choice!;
+    const { directories } = this.#sourceChoice!;
     const state = await conversion.finishAsSource();
-    await this.#begin(state, directories);
+    await this.#initializeRaftNode(state, directories);
     const entriesAfter: ServedSourceState["entriesAfter"] = (index) => {
       const log = directory.logAfter(index, HANDOVER_FILES_MAX);
       return log?.changes(log.after(index));
@@ -285,54 +310,55 @@ export class Takeover {
   }
 
   /**
-   * Returns the source, if it has a handover ready. An attempt without a handover counts only if all the
-   * members that were asked are reachable.
+   * Returns the member whose data were chosen, once it offers the end of its etcd log (the handover). A
+   * failed attempt counts toward the limit only if all members that were asked are reachable.
    */
   async #findServingSource(
-    others: readonly bigint[],
+    otherMemberIds: readonly bigint[],
     peers: TakeoverPeers,
     handovers: HandoverService,
   ): Promise<bigint | undefined> {
     const { clock } = this.dependencies;
-    const candidates = this.#choice === undefined ? others : [this.#choice.source];
+    const candidates = this.#sourceChoice === undefined ? otherMemberIds : [this.#sourceChoice.source];
     let failedAttempts = 0;
-    for (const endAt = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
+    for (const deadline = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
       const responses = [...(await peers.broadcast(candidates, { kind: "report" })).values()];
       const readyChecks = candidates.map(async (id) =>
         (await handovers.isReady(id)) ? id : Promise.reject(new Error()),
       );
       const source = await Promise.any(readyChecks).catch(() => undefined);
-      if (source !== undefined || clock.now() >= endAt) return source;
+      if (source !== undefined || clock.now() >= deadline) return source;
       if (responses.some(({ kind }) => kind === "none")) continue;
       failedAttempts += 1;
       if (failedAttempts >= HANDOVER_ATTEMPTS) return undefined;
     }
   }
 
-  /** Begins with this member's own copy if it equals the source's state, and else without data. */
-  async #follow(source: bigint | undefined, context: FollowerContext): Promise<void> {
-    const ownCopy =
+  /**
+   * Starts from this member's own converted data if they match the source member's state. Otherwise starts
+   * without data.
+   */
+  async #runAsFollower(source: bigint | undefined, context: FollowerContext): Promise<void> {
+    const ownCopyOrReason =
       source === undefined
         ? "the member with the newest data offers them no more"
-        : await this.#ownCopy(source, context).catch((error: unknown) => {
+        : await this.#completeOwnCopy(source, context).catch((error: unknown) => {
             if (error instanceof StoredMemberError) throw error;
             return messageOf(error);
           });
-    if (typeof ownCopy !== "string") return this.#begin(ownCopy.state, ownCopy.directories);
+    if (typeof ownCopyOrReason !== "string") return this.#initializeRaftNode(ownCopyOrReason.state, ownCopyOrReason.directories);
     this.dependencies.logger.warn(
-      `this member gets a snapshot, and doesn't use its own data of etcd: ${ownCopy}`,
+      `this member gets a snapshot, and doesn't use its own data of etcd: ${ownCopyOrReason}`,
     );
     await context.conversion.discard();
     await this.dependencies.storeIdentity(false);
   }
 
   /**
-   * Completes this member's own copy with the source's handover. If the copy is of no use, returns the reason
-   * as a text.
-   *
-   * @returns Why the copy is of no use, as a text.
+   * Applies the source member's remaining log entries to this member's own converted data. If the result is
+   * unusable, returns the reason as a string.
    */
-  async #ownCopy(
+  async #completeOwnCopy(
     source: bigint,
     { conversion, handovers }: FollowerContext,
   ): Promise<{ readonly state: ConvertedState; readonly directories: SourceChoice["directories"] } | string> {
@@ -345,7 +371,7 @@ export class Takeover {
           `revision ${this.#restoredRevision}. ${remedyText({ kind: "choose-restore" })}`,
       );
     if (state === undefined) return `their hash differs from that of ${this.#nameOf(source)}`;
-    if (!state.membership.members.some(({ id }) => id === this.#directory.memberId))
+    if (!state.membership.members.some(({ id }) => id === this.#etcdDirectory.memberId))
       return `${this.#nameOf(source)} doesn't know this member`;
     this.dependencies.logger.info(
       `this member uses its own copy, whose hash is that of ${this.#nameOf(source)}`,
@@ -356,12 +382,12 @@ export class Takeover {
     return { state, directories: handover.directories };
   }
 
-  async #begin(
+  async #initializeRaftNode(
     { position, membership, hash }: ConvertedState,
     directories: SourceChoice["directories"],
   ): Promise<void> {
     const { nodeDir, cluster, name } = this.options;
-    const { memberId, clusterId } = this.#directory;
+    const { memberId, clusterId } = this.#etcdDirectory;
     const { index, term, revision, effectHash } = position;
     await continueCluster(nodeDir, {
       cluster,
@@ -385,7 +411,7 @@ export class Takeover {
 
   #lostDataError(): StoredMemberError {
     const { name, dataDir } = this.options;
-    const { memberId } = this.#directory;
+    const { memberId } = this.#etcdDirectory;
     return new StoredMemberError(
       `Cannot start ${name} from the data of etcd: the cluster has gone on without them, and this member has taken part, but its newer data in ` +
         `${dataDir} are gone. The others serve without it. Remove it from the cluster (\`etcdctl member remove ${hexId(memberId)}\`), add it ` +
@@ -395,48 +421,49 @@ export class Takeover {
 
   #logWaiting(responses: ResponsesByMember): void {
     const { clock, logger } = this.dependencies;
-    const text = this.#waitingFor(responses);
+    const text = this.#describeWait(responses);
     const now = clock.now();
-    if (text !== this.#waiting.text) this.#waiting = { text, logAt: now + WAIT_LOG_DELAY_MS };
-    if (now < this.#waiting.logAt) return;
-    this.#waiting.logAt = now + WAIT_LOG_INTERVAL_MS;
+    if (text !== this.#waitWarning.text) this.#waitWarning = { text, logAt: now + WAIT_LOG_DELAY_MS };
+    if (now < this.#waitWarning.logAt) return;
+    this.#waitWarning.logAt = now + WAIT_LOG_INTERVAL_MS;
     logger.warn(text);
   }
 
-  #waitingFor(responses: ResponsesByMember): string {
-    const choice = this.#choice;
+  #describeWait(responses: ResponsesByMember): string {
+    const choice = this.#sourceChoice;
     if (choice !== undefined)
       return (
         `waiting for ${this.#nameOf(choice.source)}, which has the newest data of etcd: the others get the end of its log. If it is lost for good ` +
         `and no member serves as Quorate yet, move ${this.options.dataDir} away on all members, and start them again`
       );
-    const reports = [this.#report, ...reportsIn(responses)];
+    const reports = [this.#ownReport, ...extractReports(responses)];
     if (areFromDifferentSnapshots(reports)) {
-      const points = reports.flatMap(({ memberId, restoredRevision }) =>
+      const revisionTexts = reports.flatMap(({ memberId, restoredRevision }) =>
         restoredRevision === undefined ? [] : `${this.#nameOf(memberId)} has revision ${restoredRevision}`,
       );
-      return `waiting: the members were restored from different snapshots. ${points.sort().join(", ")}. ${remedyText({ kind: "choose-restore" })}`;
+      return `waiting: the members were restored from different snapshots. ${revisionTexts.sort().join(", ")}. ${remedyText({ kind: "choose-restore" })}`;
     }
-    const missing = missingVoters(reports).map((id) => {
+    const missingVoterNames = missingVoters(reports).map((id) => {
       const isEmpty = responses.get(id)?.kind === "empty";
       return this.#nameOf(id) + (isEmpty ? " (its disk is empty)" : "");
     });
-    missing.sort();
-    if (missing.length > 0 && this.#restoredRevision !== undefined)
-      return `waiting for ${missing.join(", ")}: this member was restored from a snapshot. Restore the same one on a majority of the members, or start all others with empty data directories, and with the --initial-cluster and --initial-cluster-token of the restore`;
-    return missing.length === 0
+    missingVoterNames.sort();
+    if (missingVoterNames.length > 0 && this.#restoredRevision !== undefined)
+      return `waiting for ${missingVoterNames.join(", ")}: this member was restored from a snapshot. Restore the same one on a majority of the members, or start all others with empty data directories, and with the --initial-cluster and --initial-cluster-token of the restore`;
+    return missingVoterNames.length === 0
       ? "waiting for the other members to agree who has the newest data of etcd"
-      : `waiting for ${missing.join(", ")}: a majority of the members must show how new their data of etcd are. Switch them to Quorate, too`;
+      : `waiting for ${missingVoterNames.join(", ")}: a majority of the members must show how new their data of etcd are. Switch them to Quorate, too`;
   }
 
   #nameOf(id: bigint): string {
-    // Restored data have no names.
-    if (id === this.#directory.memberId) return this.options.name;
-    return displayName(this.#directory.members.all.find((member) => member.id === id) ?? { id, name: "" });
+    // Data that were restored from a snapshot have no member names, so use the configured name for this
+    // member.
+    if (id === this.#etcdDirectory.memberId) return this.options.name;
+    return displayName(this.#etcdDirectory.members.all.find((member) => member.id === id) ?? { id, name: "" });
   }
 }
 
-function reportsIn(responses: ResponsesByMember, onlyAgreeing = false): readonly TakeoverReport[] {
+function extractReports(responses: ResponsesByMember, onlyAgreeing = false): readonly TakeoverReport[] {
   return [...responses.values()].flatMap((response) =>
     response.kind === "report" && (response.agrees || !onlyAgreeing) ? [response.report] : [],
   );

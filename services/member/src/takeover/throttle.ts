@@ -2,30 +2,35 @@ import { BytePacer } from "@quorate/base";
 
 const DEFAULT_BYTES_PER_SECOND = 32 * 1024 * 1024;
 /**
- * The fraction of all CPUs that a preparation may use. A busy etcd then keeps more than nine tenths of what
- * it had.
+ * The fraction of all CPUs that copying etcd's data may use. A busy etcd then keeps more than 90% of its
+ * performance.
  */
 const CPU_FRACTION = 0.06;
 /** etcd counts as idle if its consistent index stays the same for so long. */
 const IDLE_MS = 2000;
 /**
- * The most CPU time that counts for one step. The start of the process and its other work don't cause longer
- * pauses.
+ * The maximum CPU time that is charged to one copy step. The cap keeps process startup and other unrelated
+ * work from causing long pauses.
  */
 const STEP_CPU_MS_MAX = 200;
 
 export interface ThrottleOptions {
-  /** `undefined`: the default rate, and a small share of the processors while etcd writes. */
+  /**
+   * The read rate limit. If `undefined`, the default rate applies, and CPU use is also limited while etcd is
+   * writing.
+   */
   readonly bytesPerSecond: number | undefined;
   readonly processors: number;
 }
 
-/** Decides how long a preparation pauses after each step. */
+/**
+ * Decides how long to pause after each step of copying a running etcd's data, so that etcd isn't slowed down.
+ */
 export class Throttle {
   readonly #pacer: BytePacer;
   #lastCpuTimeMs: number;
-  #index: number | undefined;
-  #busyUntil = 0;
+  #lastConsistentIndex: number | undefined;
+  #etcdBusyUntil = 0;
 
   constructor(
     private readonly options: ThrottleOptions,
@@ -44,11 +49,11 @@ export class Throttle {
     const { bytesPerSecond, processors } = this.options;
     const now = this.dependencies.now();
     const cpuTimeMs = this.dependencies.cpuTimeMs();
-    if (step.index !== (this.#index ?? step.index)) this.#busyUntil = now + IDLE_MS;
-    const usedMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
-    const limitsCpu = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;
-    this.#pacer.charge(step.bytes, now, limitsCpu ? usedMs / (CPU_FRACTION * processors) : 0);
-    this.#index = step.index;
+    if (step.index !== (this.#lastConsistentIndex ?? step.index)) this.#etcdBusyUntil = now + IDLE_MS;
+    const usedCpuMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
+    const limitsCpu = bytesPerSecond === undefined && now < this.#etcdBusyUntil && !step.isUrgent;
+    this.#pacer.charge(step.bytes, now, limitsCpu ? usedCpuMs / (CPU_FRACTION * processors) : 0);
+    this.#lastConsistentIndex = step.index;
     this.#lastCpuTimeMs = cpuTimeMs;
     return this.#pacer.waitMs(now);
   }

@@ -1,6 +1,6 @@
 import type { V2Request } from "@quorate/etcd-data";
 
-/** A node in the store of etcd 2, as a snapshot file has it. */
+/** A key or directory of etcd's v2 store, in the JSON form that a snapshot file uses. */
 export interface StoredNode {
   readonly Path: string;
   readonly Value: string;
@@ -14,22 +14,28 @@ interface Node {
   modifiedIndex: number;
   /** In milliseconds since 1970. */
   expiresAt: number;
-  /** Only a directory has them. */
+  /** The child nodes of a directory, by name. `undefined` for a key. */
   readonly children: Map<string, Node> | undefined;
 }
 
-/** The keys of clients are in this directory. etcd keeps the members and the users of etcd 2 beside it. */
-const CLIENT_KEYS = "1";
-/** etcd names a key that is posted into a directory by the store's index, with this many digits. */
-const POSTED_DIGITS = 20;
+/**
+ * The top-level directory of the v2 store that holds the clients' keys. etcd keeps members and v2 users in
+ * other top-level directories.
+ */
+const CLIENT_KEYS_DIRECTORY = "1";
+/** A v2 POST creates a key whose name is the store's index, padded with zeros to this many digits. */
+const POST_KEY_NAME_DIGITS = 20;
 
 /**
- * The store of etcd 2. The log also has the requests that failed, so only applying them by etcd's rules tells
- * which keys exist (etcd: server/etcdserver/api/v2store).
+ * A replica of etcd's v2 key store. etcd's log also contains the requests that failed, so the only way to
+ * learn which keys exist is to apply each request by etcd's rules (etcd: server/etcdserver/api/v2store).
  */
 export class V2Store {
-  #root = directory();
-  /** Counts the changes. Conditions and posted keys refer to it. */
+  #root = createDirectoryNode();
+  /**
+   * The v2 store's index, which rises with each change. `prevIndex` conditions and the names of POSTed keys
+   * refer to this index.
+   */
   #index = 0;
   #nextExpiry = Infinity;
 
@@ -39,45 +45,48 @@ export class V2Store {
     this.#nextExpiry = 0;
   }
 
-  /** Counts changes that etcd makes without a request, when its members change. */
+  /**
+   * Advances the store's index for the changes that etcd makes without a v2 request, when the membership
+   * changes.
+   */
   count(changes: number): void {
     this.#index += changes;
   }
 
   /** The paths of the clients' keys that have not expired at `now`, in milliseconds since 1970. */
   clientKeys(now: number): string[] {
-    const pathsIn = (path: string, node: Node | undefined): string[] => {
+    const listKeyPaths = (path: string, node: Node | undefined): string[] => {
       if (node === undefined || node.expiresAt <= now) return [];
       if (node.children === undefined) return [path];
-      return [...node.children].flatMap(([name, child]) => pathsIn(`${path}/${name}`, child));
+      return [...node.children].flatMap(([name, child]) => listKeyPaths(`${path}/${name}`, child));
     };
-    return pathsIn("", this.#root.children!.get(CLIENT_KEYS)).sort();
+    return listKeyPaths("", this.#root.children!.get(CLIENT_KEYS_DIRECTORY)).sort();
   }
 
   apply(request: V2Request): void {
     const { method, path } = request;
     if (method === "SYNC") return this.#expire(request.time);
-    const names = path.split("/").filter((name) => name !== "");
-    if (method === "POST") names.push(`${this.#index + 1}`.padStart(POSTED_DIGITS, "0"));
+    const pathSegments = path.split("/").filter((name) => name !== "");
+    if (method === "POST") pathSegments.push(`${this.#index + 1}`.padStart(POST_KEY_NAME_DIGITS, "0"));
     // The directories at the top are read-only.
-    if (names.length < 2) return;
-    const isDone =
+    if (pathSegments.length < 2) return;
+    const hasSucceeded =
       method === "DELETE"
-        ? this.#delete(names, request)
-        : (method === "PUT" || method === "POST") && this.#put(names, request);
-    if (isDone) this.#index++;
+        ? this.#delete(pathSegments, request)
+        : (method === "PUT" || method === "POST") && this.#put(pathSegments, request);
+    if (hasSucceeded) this.#index++;
   }
 
-  #put(names: readonly string[], request: V2Request): boolean {
+  #put(pathSegments: readonly string[], request: V2Request): boolean {
     const { prevExists, isRefresh, isDirectory, expiresAt = Infinity } = request;
-    const existing = this.#find(names);
+    const existing = this.#find(pathSegments);
     const value = isRefresh && existing !== undefined ? existing.value : request.value;
-    const written = { value, modifiedIndex: this.#index + 1, expiresAt };
+    const updatedFields = { value, modifiedIndex: this.#index + 1, expiresAt };
     this.#nextExpiry = Math.min(this.#nextExpiry, expiresAt);
     if (prevExists === true || (prevExists === undefined && hasCondition(request))) {
       if (existing === undefined || !meetsCondition(existing, request)) return false;
       if (existing.children !== undefined && request.value !== "") return false;
-      Object.assign(existing, written);
+      Object.assign(existing, updatedFields);
       return true;
     }
     const isRefused =
@@ -86,39 +95,42 @@ export class V2Store {
         : prevExists === false || existing.children !== undefined;
     if (isRefused) return false;
     let parent = this.#root.children;
-    for (const name of names.slice(0, -1)) {
-      if (parent?.has(name) === false) parent.set(name, directory());
+    for (const name of pathSegments.slice(0, -1)) {
+      if (parent?.has(name) === false) parent.set(name, createDirectoryNode());
       parent = parent?.get(name)!.children;
     }
-    parent?.set(names.at(-1)!, { ...written, children: isDirectory ? new Map() : undefined });
+    parent?.set(pathSegments.at(-1)!, { ...updatedFields, children: isDirectory ? new Map() : undefined });
     return parent !== undefined;
   }
 
-  #delete(names: readonly string[], request: V2Request): boolean {
-    const existing = this.#find(names);
+  #delete(pathSegments: readonly string[], request: V2Request): boolean {
+    const existing = this.#find(pathSegments);
     if (existing === undefined || !meetsCondition(existing, request)) return false;
     const { isRecursive, isDirectory } = request;
     if (existing.children !== undefined && !isRecursive && (!isDirectory || existing.children.size > 0))
       return false;
-    return this.#find(names.slice(0, -1))!.children!.delete(names.at(-1)!);
+    return this.#find(pathSegments.slice(0, -1))!.children!.delete(pathSegments.at(-1)!);
   }
 
-  /** A leader sends its time twice a second, so the store is searched only when a key is due. */
+  /**
+   * Deletes the keys that have expired by `time`. etcd's leader logs a SYNC request twice a second, so the
+   * tree is walked only if a key is due to expire.
+   */
   #expire(time: number): void {
     if (time < this.#nextExpiry) return;
     this.#nextExpiry = Infinity;
-    const expireIn = ({ children }: Node, parentExpiresAt: number): void => {
+    const expireChildren = ({ children }: Node, parentExpiresAt: number): void => {
       for (const [name, child] of children ?? []) {
-        expireIn(child, Math.min(parentExpiresAt, child.expiresAt));
+        expireChildren(child, Math.min(parentExpiresAt, child.expiresAt));
         if (child.expiresAt > time) this.#nextExpiry = Math.min(this.#nextExpiry, child.expiresAt);
         else if (child.expiresAt < parentExpiresAt && children!.delete(name)) this.#index++;
       }
     };
-    expireIn(this.#root, Infinity);
+    expireChildren(this.#root, Infinity);
   }
 
-  #find(names: readonly string[]): Node | undefined {
-    return names.reduce<Node | undefined>((node, name) => node?.children?.get(name), this.#root);
+  #find(pathSegments: readonly string[]): Node | undefined {
+    return pathSegments.reduce<Node | undefined>((node, name) => node?.children?.get(name), this.#root);
   }
 }
 
@@ -132,7 +144,7 @@ function meetsCondition({ value, modifiedIndex, children }: Node, request: V2Req
   return children === undefined && ["", value].includes(prevValue) && [0, modifiedIndex].includes(prevIndex);
 }
 
-function directory(): Node {
+function createDirectoryNode(): Node {
   return { value: "", modifiedIndex: 0, expiresAt: Infinity, children: new Map() };
 }
 
@@ -142,7 +154,7 @@ function fromStoredNode({
   ExpireTime = "",
   Children,
 }: StoredNode): Node {
-  // A node that never expires has the year 1.
+  // For a node that never expires, etcd stores Go's zero time, which is in the year 1.
   const time = Date.parse(ExpireTime);
   const children =
     Children && new Map(Object.entries(Children).map(([name, child]) => [name, fromStoredNode(child)]));

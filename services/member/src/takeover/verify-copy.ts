@@ -11,32 +11,33 @@ export interface EtcdHash {
 }
 
 /**
- * Reads etcd's history again, and compares it with the current versions of the copy. Must follow `catchUp`.
+ * Reads etcd's key history again, and compares it with the current key versions in the copy. Call `catchUp`
+ * first.
  *
- * etcd's HashKV covers the changes after the compact revision, and of the others those that are current. The
- * copy says which these are, so the hash differs if it lacks a key.
+ * etcd's HashKV covers all changes after the compact revision, plus the older changes that are still current.
+ * This function asks the copy which changes are current, so the hash differs if the copy lacks a key.
  *
  * @param etcdHash etcd's HashKV at the revision of the copy.
- * @returns "overtaken" if etcd has compacted so far meanwhile that nothing can be said; "hash" if its hash
- *   could be compared, too.
+ * @returns "overtaken" if etcd has compacted past the copy's revision, so that no comparison is possible;
+ *   "rows" if the keys match; "hash" if the HashKV matches too.
  * @throws {UnusableCopyError} The copy differs.
  */
 export async function verifyCopy(
-  { database, loader, progress: { revision }, afterStep: pace }: HistoryCopy,
+  { database, loader, progress: { revision }, afterStep }: HistoryCopy,
   etcdHash: EtcdHash | undefined,
 ): Promise<"overtaken" | "rows" | "hash"> {
   let hash = crc32c(utf8("key"));
-  let sum = 0;
-  for (let from = { main: 0, sub: 0 }, fraction = 0; fraction < 1;) {
+  let versionHashSum = 0;
+  for (let nextRevision = { main: 0, sub: 0 }, fraction = 0; fraction < 1;) {
     const rows: EtcdChange[] = [];
     let bytes = 0;
     fraction = database.read(({ history }) => {
-      for (const row of history.changes(from.main, from.sub)) {
+      for (const row of history.changes(nextRevision.main, nextRevision.sub)) {
         if (row.main > revision) break;
         if (bytes >= STEP_BYTES) return Math.min(history.fractionBefore(row.main), 0.999);
         rows.push(row);
         bytes += row.row.value.length + ROW_OVERHEAD_BYTES;
-        from = { main: row.main, sub: row.sub + 1 };
+        nextRevision = { main: row.main, sub: row.sub + 1 };
       }
       return 1;
     });
@@ -46,17 +47,18 @@ export async function verifyCopy(
       const version = versions[index];
       const isCurrent =
         change?.kind === "put" && version?.modRevision === row.main && version.version === change.kv.version;
-      if (isCurrent) sum = (sum + hashOfVersion(change.kv)) >>> 0;
-      // `snapshot restore --bump-revision` writes a revision without a key, which etcd takes for a key.
+      if (isCurrent) versionHashSum = (versionHashSum + hashOfVersion(change.kv)) >>> 0;
+      // `snapshot restore --bump-revision` writes a revision without a key. etcd's HashKV treats that row as
+      // a key, so the hashes can't be compared.
       if (change === undefined) etcdHash = undefined;
       if (etcdHash !== undefined && (isCurrent || row.main > etcdHash.compactRevision))
         hash = crc32c(row.row.value, crc32c(row.row.key, hash));
     }
-    await pace({ phase: "verifying", bytes, fraction });
+    await afterStep({ phase: "verifying", bytes, fraction });
   }
   const compactRevision = database.read((store) => store.compactRevision);
   if (compactRevision > revision) return "overtaken";
-  if (sum !== loader.currentSum)
+  if (versionHashSum !== loader.currentSum)
     throw new UnusableCopyError("their keys differ from those in etcd's database");
   if (etcdHash === undefined || Math.max(compactRevision, 0) !== Math.max(etcdHash.compactRevision, 0))
     return "rows";

@@ -56,7 +56,7 @@ export function auditCommand(): Command {
           "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
         );
       const query = toQuery(flags, Date.now());
-      const { entries, grants, warnings } = await withSource(flags, (source) => findEntries(query, source));
+      const { entries, grants, warnings } = await withAuditSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";
       const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
       for (const line of lines) process.stdout.write(textLine(line));
@@ -65,10 +65,10 @@ export function auditCommand(): Command {
     });
 }
 
-async function withSource<T>(flags: Flags, action: (source: AuditSource) => Promise<T>): Promise<T> {
+async function withAuditSource<T>(flags: Flags, action: (source: AuditSource) => Promise<T>): Promise<T> {
   if (flags.file !== undefined) return await action(fileSource(flags.file.map((path) => resolve(path))));
-  // In this command, --user filters the entries and isn't a login. The broker authenticates the administrator
-  // by a secret.
+  // In this command, --user and --key filter the audit entries and aren't login flags. The broker
+  // authenticates the administrator by a secret.
   const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;

@@ -1,11 +1,11 @@
 import type { AuditedKey, AuditEntry } from "@quorate/kv-gateway";
 
-/** How many keys of an entry its line shows. `--json` shows all. */
+/** The maximum number of keys that are printed for one audit entry. `--json` prints all keys. */
 const KEYS_SHOWN_MAX = 5;
 /** The range end that means "all keys from the start on": a zero byte, as the audit log escapes it. */
-const NO_END = "%00";
+const UNBOUNDED_RANGE_END = "%00";
 
-const ACTIONS: Readonly<Record<AuditedKey["do"], string>> = {
+const PAST_TENSE_BY_ACTION: Readonly<Record<AuditedKey["do"], string>> = {
   compare: "compared",
   read: "read",
   put: "put",
@@ -33,8 +33,8 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
 }
 
 /**
- * Describes the caller of an entry. An expired lease has no caller, so the client that granted it is named
- * instead.
+ * Describes who made the audited request. A lease expiry has no caller, so the client that was granted the
+ * lease is named instead.
  */
 function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
@@ -52,21 +52,21 @@ function identityText({ user, service, address }: AuditEntry): string {
 }
 
 function detailTexts({ keys = [], lease, details = {} }: AuditEntry): string[] {
-  const shown = keys.slice(0, KEYS_SHOWN_MAX).map(keyLine);
-  const omittedCount = keys.length - shown.length;
+  const shownKeyTexts = keys.slice(0, KEYS_SHOWN_MAX).map(describeAuditedKey);
+  const omittedCount = keys.length - shownKeyTexts.length;
   return [
     ...(lease === undefined ? [] : [`lease ${lease}`]),
     ...Object.entries(details).map(([name, text]) => `${name} ${text}`),
-    [...shown, ...(omittedCount > 0 ? [`and ${omittedCount} more`] : [])].join(", "),
+    [...shownKeyTexts, ...(omittedCount > 0 ? [`and ${omittedCount} more`] : [])].join(", "),
   ];
 }
 
-function keyLine({ do: action, key, end, keyBytes, lease, deleted }: AuditedKey): string {
-  const truncation = keyBytes === undefined ? "" : `… (${keyBytes} bytes)`;
-  const endText = end === NO_END ? " and all after it" : ` up to ${end}`;
-  const range = end === undefined ? "" : endText;
-  const count = deleted === undefined || end === undefined ? "" : ` (${deleted} keys)`;
-  const notFound = deleted === 0 && end === undefined ? " (there was none)" : "";
-  const attached = lease === undefined ? "" : ` with lease ${lease}`;
-  return `${ACTIONS[action]} ${key}${truncation}${range}${count}${notFound}${attached}`;
+function describeAuditedKey({ do: action, key, end, keyBytes, lease, deleted }: AuditedKey): string {
+  const truncationText = keyBytes === undefined ? "" : `… (${keyBytes} bytes)`;
+  const endText = end === UNBOUNDED_RANGE_END ? " and all after it" : ` up to ${end}`;
+  const rangeText = end === undefined ? "" : endText;
+  const deletedCountText = deleted === undefined || end === undefined ? "" : ` (${deleted} keys)`;
+  const notFoundText = deleted === 0 && end === undefined ? " (there was none)" : "";
+  const leaseSuffix = lease === undefined ? "" : ` with lease ${lease}`;
+  return `${PAST_TENSE_BY_ACTION[action]} ${key}${truncationText}${rangeText}${deletedCountText}${notFoundText}${leaseSuffix}`;
 }

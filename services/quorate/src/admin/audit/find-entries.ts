@@ -5,17 +5,17 @@ import { findLeaseDeletions, attachedLeases } from "./lease-ends";
 export interface AuditQueryResult {
   /** The matching entries, oldest first. */
   readonly entries: readonly AuditEntry[];
-  /** The LeaseGrant entries among them, by lease id. */
+  /** The LeaseGrant audit entries that were found, by lease id. */
   readonly grants: ReadonlyMap<string, AuditEntry>;
   readonly warnings: readonly string[];
 }
 
-/** The maximum number of entries that are read to find out which lease a key had. */
-const HISTORY_MAX = 100_000;
+/** The maximum number of audit entries that are read to find out which lease a key was attached to. */
+const KEY_HISTORY_ENTRIES_MAX = 100_000;
 
 /**
- * Finds the entries that match a query. A query for keys also finds the lease expiries and revocations that
- * deleted them.
+ * Finds the audit entries that match a query. A query for keys also finds the lease expiries and revocations
+ * that deleted those keys.
  */
 export async function findEntries(query: AuditQuery, source: AuditSource): Promise<AuditQueryResult> {
   const { key, prefix } = query;
@@ -23,14 +23,14 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
     const { entries, warnings } = await source(query);
     return toResult(entries, query, warnings);
   }
-  // The other filters are applied afterwards, because a key's lease may have been attached by another user,
-  // or long ago.
-  const range = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
-  const keyResult = await source({ ...range, limit: HISTORY_MAX });
+  // Search by key only, and apply the other filters afterwards. The entry that attached a key to its lease
+  // may be from another user, or from before `--since`.
+  const keyFilter = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
+  const keyResult = await source({ ...keyFilter, limit: KEY_HISTORY_ENTRIES_MAX });
   const leases = attachedLeases(keyResult.entries);
-  const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: HISTORY_MAX });
-  const ends = findLeaseDeletions(keyResult.entries, leaseResult?.entries ?? []);
-  const entries = [...keyResult.entries, ...ends].filter(entryMatcher(query));
+  const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: KEY_HISTORY_ENTRIES_MAX });
+  const leaseDeletions = findLeaseDeletions(keyResult.entries, leaseResult?.entries ?? []);
+  const entries = [...keyResult.entries, ...leaseDeletions].filter(entryMatcher(query));
   const expiredLeases = new Set(
     entries.flatMap(({ operation, lease }) => (operation === "LeaseExpired" ? (lease ?? []) : [])),
   );

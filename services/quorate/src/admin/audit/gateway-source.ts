@@ -13,7 +13,10 @@ export interface GatewaySourceDependencies {
   readonly clock?: Clock;
 }
 
-/** How long gateways have to announce that they are searching. They do so as soon as they get the query. */
+/**
+ * How long to wait for gateways to announce that they are searching. A gateway announces its search as soon
+ * as it gets the query.
+ */
 const ANNOUNCE_TIMEOUT_MS = 1000;
 /** How long a gateway may search, in milliseconds. */
 const SEARCH_TIMEOUT_MS = 60_000;
@@ -38,12 +41,12 @@ interface Responder {
 class GatewaySearch {
   readonly #responders = new Map<string, Responder>();
   /** All members that any responding gateway knows of. */
-  readonly #members = new Set<string>();
+  readonly #knownMembers = new Set<string>();
   readonly #entries: AuditEntry[] = [];
   readonly #warnings: string[] = [];
   readonly #result = Promise.withResolvers<FoundEntries>();
   readonly #clock: Clock;
-  #areRespondersKnown = false;
+  #hasAnnouncePhaseEnded = false;
   #timer: Timer;
 
   constructor(query: AuditQuery, dependencies: GatewaySourceDependencies) {
@@ -68,8 +71,8 @@ class GatewaySearch {
     if (message.kind === "searching") {
       const { gateway, member, members } = message;
       this.#responders.set(from, { gateway, member, receivedLines: 0, isDone: false });
-      for (const name of members) this.#members.add(name);
-      if (!this.#areRespondersKnown && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
+      for (const name of members) this.#knownMembers.add(name);
+      if (!this.#hasAnnouncePhaseEnded && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
       return;
     }
     const responder = this.#responders.get(from);
@@ -96,20 +99,20 @@ class GatewaySearch {
   }
 
   /**
-   * The members whose gateway has not responded. It is empty if a gateway without a member has responded,
-   * because then the responses don't show which members are missing.
+   * The members whose gateway has not responded. The list is empty if a standalone gateway has responded,
+   * because the responses then don't show which members are missing.
    */
   get #unresponsiveMembers(): readonly string[] {
     const responders = [...this.#responders.values()];
     const respondingMembers = new Set(responders.map(({ member }) => member));
     return respondingMembers.has(undefined)
       ? []
-      : [...this.#members].filter((member) => !respondingMembers.has(member));
+      : [...this.#knownMembers].filter((member) => !respondingMembers.has(member));
   }
 
   #endAnnouncePhase(): void {
     this.#timer.cancel();
-    this.#areRespondersKnown = true;
+    this.#hasAnnouncePhaseEnded = true;
     if (this.#responders.size === 0) {
       const reason = "No gateway with an audit log answers. Members write one with --audit-log FILE.";
       return this.#result.reject(new CommandError(reason));
@@ -121,7 +124,7 @@ class GatewaySearch {
   }
 
   #endIfComplete(): void {
-    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isDone: isOver }) => !isOver))
+    if (!this.#hasAnnouncePhaseEnded || [...this.#responders.values()].some(({ isDone }) => !isDone))
       return;
     this.#timer.cancel();
     this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });

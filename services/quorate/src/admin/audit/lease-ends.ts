@@ -4,30 +4,31 @@ import { isSelected, type AuditedKey, type AuditEntry } from "@quorate/kv-gatewa
 
 const LEASE_END_OPERATIONS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
 
-/** Returns the leases that the entries attach keys to. */
+/** Returns the ids of the leases to which these audit entries attach keys. */
 export function attachedLeases(entries: readonly AuditEntry[]): readonly string[] {
   const leases = entries.flatMap(({ keys = [] }) => keys.flatMap(({ lease }) => lease ?? []));
   return [...new Set(leases)];
 }
 
 /**
- * Finds out which keys were deleted when their lease expired or was revoked. The audit entry for that names
- * only the lease, so this replays the earlier entries to learn which keys were attached to it.
+ * Finds out which keys were deleted when their lease expired or was revoked. The audit entry of an expiry or
+ * revocation names only the lease. So this function replays the earlier entries to learn which keys were
+ * attached to that lease.
  *
- * @param entries All entries of the keys.
- * @param leaseEntries The grants, revocations and expiries of their leases.
- * @returns The revocations and expiries that deleted keys, each with these keys.
+ * @param entries All audit entries about the keys.
+ * @param leaseEntries The grants, revocations and expiries of the keys' leases.
+ * @returns The revocations and expiries that deleted keys, each with the deleted keys.
  */
 export function findLeaseDeletions(
   entries: readonly AuditEntry[],
   leaseEntries: readonly AuditEntry[],
 ): readonly AuditEntry[] {
-  const ends = deduplicate(leaseEntries.filter(({ operation }) => LEASE_END_OPERATIONS.has(operation)));
-  const attachments = new Attachments(
+  const leaseEndEntries = deduplicate(leaseEntries.filter(({ operation }) => LEASE_END_OPERATIONS.has(operation)));
+  const attachments = new LeaseAttachments(
     entries.flatMap(({ keys = [] }) => keys.flatMap(({ key, lease }) => (lease === undefined ? [] : key))),
   );
   // Sort by revision, not by time: the clocks of gateways differ, but revisions are global.
-  const changes = [...entries, ...ends]
+  const changes = [...entries, ...leaseEndEntries]
     .filter(({ outcome, revision }) => outcome === "ok" && revision !== undefined)
     .sort((a, b) => a.revision! - b.revision!);
   return changes.flatMap((entry) => {
@@ -41,16 +42,16 @@ export function findLeaseDeletions(
 }
 
 /** Tracks which keys are attached to which lease while audit entries are replayed. */
-class Attachments {
+class LeaseAttachments {
   readonly #leaseByKey = new Map<string, string>();
   readonly #keysByLease = new Map<string, Set<string>>();
   /** All keys in byte order, so that a range deletion visits only the keys in its range. */
   readonly #sortedKeys: readonly { readonly key: string; readonly start: string }[];
   /**
-   * One flag for each of `#sortedKeys`: 1 if the key is attached now. A sorted list of only the attached keys
-   * would have to move all later keys on each insert.
+   * One flag for each of `#sortedKeys`: 1 if the key is attached to a lease now. Flags are cheaper than a
+   * sorted list of the attached keys, which would shift all later keys on each insert.
    */
-  readonly #attached: Buffer;
+  readonly #attachedFlags: Buffer;
 
   /** @param keys All keys that will ever be attached. */
   constructor(keys: readonly string[]) {
@@ -58,25 +59,25 @@ class Attachments {
       key,
       start: binaryString(parseKeyText(key)),
     })).sort((a, b) => (a.start < b.start ? -1 : 1));
-    this.#attached = Buffer.alloc(this.#sortedKeys.length);
+    this.#attachedFlags = Buffer.alloc(this.#sortedKeys.length);
   }
 
-  apply(audited: AuditedKey): void {
-    const { do: action, key, end, lease, keepsLease, deleted } = audited;
+  apply(auditedKey: AuditedKey): void {
+    const { do: action, key, end, lease, keepsLease, deleted } = auditedKey;
     if (action === "put" && keepsLease !== true) {
       this.#detach(key);
       if (lease !== undefined) this.#attach(key, lease);
     }
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
-    const attached = this.#attached;
+    const attachedFlags = this.#attachedFlags;
     for (
-      let index = attached.indexOf(1, this.#positionOf(key));
+      let index = attachedFlags.indexOf(1, this.#lowerBound(key));
       index >= 0;
-      index = attached.indexOf(1, index + 1)
+      index = attachedFlags.indexOf(1, index + 1)
     ) {
       const { key: attachedKey, start } = this.#sortedKeys[index]!;
-      if (!isSelected(audited, { start, end: `${start}\0` })) break;
+      if (!isSelected(auditedKey, { start, end: `${start}\0` })) break;
       this.#detach(attachedKey);
     }
   }
@@ -91,7 +92,7 @@ class Attachments {
   #attach(key: string, lease: string): void {
     this.#leaseByKey.set(key, lease);
     this.#keysByLease.getOrInsertComputed(lease, () => new Set()).add(key);
-    this.#attached[this.#positionOf(key)] = 1;
+    this.#attachedFlags[this.#lowerBound(key)] = 1;
   }
 
   #detach(key: string): void {
@@ -99,11 +100,11 @@ class Attachments {
     if (lease === undefined) return;
     this.#leaseByKey.delete(key);
     this.#keysByLease.get(lease)?.delete(key);
-    this.#attached[this.#positionOf(key)] = 0;
+    this.#attachedFlags[this.#lowerBound(key)] = 0;
   }
 
-  /** Returns the position of the first key that isn't before this one. */
-  #positionOf(key: string): number {
+  /** Returns the index of the first entry in `#sortedKeys` that is greater than or equal to `key`. */
+  #lowerBound(key: string): number {
     const start = binaryString(parseKeyText(key));
     let low = 0;
     for (let high = this.#sortedKeys.length; low < high;) {
@@ -115,13 +116,16 @@ class Attachments {
   }
 }
 
-/** Removes duplicates, and keeps the earliest entry. Every gateway records the expiry of a lease. */
-function deduplicate(ends: readonly AuditEntry[]): readonly AuditEntry[] {
-  const first = new Map<string, AuditEntry>();
-  for (const end of ends) {
-    const id = `${end.operation} ${end.lease} ${end.revision}`;
-    const earlier = first.get(id);
-    if (earlier === undefined || end.time < earlier.time) first.set(id, end);
+/**
+ * Keeps only the earliest audit entry for each lease expiry or revocation. Duplicates exist because every
+ * gateway records an expiry.
+ */
+function deduplicate(leaseEndEntries: readonly AuditEntry[]): readonly AuditEntry[] {
+  const earliestById = new Map<string, AuditEntry>();
+  for (const entry of leaseEndEntries) {
+    const id = `${entry.operation} ${entry.lease} ${entry.revision}`;
+    const earlier = earliestById.get(id);
+    if (earlier === undefined || entry.time < earlier.time) earliestById.set(id, entry);
   }
-  return [...first.values()];
+  return [...earliestById.values()];
 }

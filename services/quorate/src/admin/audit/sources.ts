@@ -14,7 +14,7 @@ export type AuditSource = (query: AuditQuery) => Promise<FoundEntries>;
 /**
  * Searches audit logs on this machine.
  *
- * @param paths The current file of each log. Its rotated files are found beside it.
+ * @param paths The current file of each log. Rotated files in the same directory are searched too.
  */
 export function fileSource(paths: readonly string[]): AuditSource {
   return async (query) => {

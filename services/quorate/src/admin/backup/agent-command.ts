@@ -16,22 +16,22 @@ export function agentCommand(): Command {
     .option("--data-dir <dir>", "data directory of the member whose cluster is backed up")
     .argument("[flags...]")
     .action(async (argv: readonly string[], { dataDir }: { readonly dataDir?: string }) => {
-      const needsNoDiscovery = argv.some((arg) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg));
+      const hasFlagThatSkipsDiscovery = argv.some((arg) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg));
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
       const skipsDiscovery =
-        dataDir === undefined && (needsNoDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);
+        dataDir === undefined && (hasFlagThatSkipsDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);
       const localClusterEnv = skipsDiscovery ? {} : await localClusterVariables(dataDir);
       // This command often runs in a member's environment, and must not take the member's metrics port.
-      const parse = (_argv: unknown, env: Environment): ReturnType<typeof parseAgentOptions> =>
+      const parseOptions = (_argv: unknown, env: Environment): ReturnType<typeof parseAgentOptions> =>
         parseAgentOptions(argv, { ...localClusterEnv, ...env, [MEMBER_METRICS_VARIABLE]: undefined });
-      parse.variables = parseAgentOptions.variables.filter((name) => name !== MEMBER_METRICS_VARIABLE);
-      runStateless("quorate-backup-agent", parse, startAgent);
+      parseOptions.variables = parseAgentOptions.variables.filter((name) => name !== MEMBER_METRICS_VARIABLE);
+      runStateless("quorate-backup-agent", parseOptions, startAgent);
     });
 }
 
 /**
- * Returns the environment variables with which the agent reaches the cluster on this machine, including the
- * member's secret for backup agents.
+ * Returns the environment variables that connect the backup agent to the cluster on this machine. They
+ * include the broker credentials that the local member keeps for backup agents.
  */
 async function localClusterVariables(dataDir: string | undefined): Promise<Record<string, string>> {
   const { servers, cluster, flags } = await resolveClusterAddress(

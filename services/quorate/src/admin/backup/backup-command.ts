@@ -34,20 +34,20 @@ function listCommand(): Command {
     .action((flags: StoreFlags) =>
       withBackupErrors(async () => {
         const isJson = wantsJson(flags);
-        const { contents, remembered } = await withRepository(flags, async (repository, knowledge) => ({
-          ...knowledge,
+        const { contents, remembered: rememberedBackups } = await withRepository(flags, async (repository, clusterBackupInfo) => ({
+          ...clusterBackupInfo,
           contents: await repository.list(() => false),
         }));
-        const missingBackups = findMissingBackup(contents, remembered);
+        const missingBackups = findMissingBackup(contents, rememberedBackups);
         if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
-        for (const warning of histories.flatMap(({ ownBackups: made }) => clockJumpWarnings(made)))
+        for (const warning of histories.flatMap(({ ownBackups }) => clockJumpWarnings(ownBackups)))
           process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        // A backup whose data this user may not read, or whose data are archived, may still be intact. That
-        // is no reason to fail.
+        // A listed backup may still be intact if this user may not read its data, or if the data are
+        // archived. So that error alone doesn't make the command fail.
         const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
         if (
           missingBackups !== undefined ||
@@ -71,8 +71,8 @@ function verifyCommand(): Command {
     .action((id: string | undefined, flags: StoreFlags & VerifyFlags) =>
       withBackupErrors(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
-        await withRepository(flags, (repository, knowledge) =>
-          reportVerification(flags, repository, verify(repository, knowledge, id, flags)),
+        await withRepository(flags, (repository, clusterBackupInfo) =>
+          reportVerification(flags, repository, verify(repository, clusterBackupInfo, id, flags)),
         );
       }),
     );

@@ -23,15 +23,15 @@ export function renderBackups(
 ): Uint8Array {
   const { histories } = contents;
   const unusableIds = unusableBackupIds(contents);
-  const rows = histories.flatMap(({ id, ownBackups: made }) =>
-    made.map((manifest) => ({ manifest, history: id })),
+  const rows = histories.flatMap(({ id, ownBackups }) =>
+    ownBackups.map((manifest) => ({ manifest, history: id })),
   );
-  const links = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
+  const chainLinks = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
   if (isJson)
     return jsonLine(
-      rows.map(({ manifest, history }) => ({ ...backupJson(manifest, links.get(manifest.id)), history })),
+      rows.map(({ manifest, history }) => ({ ...backupJson(manifest, chainLinks.get(manifest.id)), history })),
     );
-  const hasSeveral = histories.length > 1;
+  const hasSeveralHistories = histories.length > 1;
   return table(
     [
       "ID",
@@ -43,7 +43,7 @@ export function renderBackups(
       "KEYS",
       "CHAIN",
       "ENCRYPTED",
-      ...(hasSeveral ? ["HISTORY"] : []),
+      ...(hasSeveralHistories ? ["HISTORY"] : []),
     ],
     rows.map(({ manifest, history }) => [
       manifest.id,
@@ -53,9 +53,9 @@ export function renderBackups(
       ageText(now - manifest.createdAt),
       sizeText(manifest.data.bytes),
       manifest.kind === "full" ? String(manifest.keys) : "-",
-      String(links.get(manifest.id)?.length ?? "broken"),
+      String(chainLinks.get(manifest.id)?.length ?? "broken"),
       manifest.encryption === undefined ? "no" : manifest.encryption.keyId,
-      ...(hasSeveral ? [history] : []),
+      ...(hasSeveralHistories ? [history] : []),
     ]),
   );
 }
@@ -63,7 +63,7 @@ export function renderBackups(
 export function renderStatus(status: AgentStatus, now: number, isJson: boolean): Uint8Array {
   if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
-  const { unconfirmed, lastVerification: verified, histories, unusable } = status;
+  const { unconfirmed, lastVerification, histories, unusable } = status;
   const formatTime = (time: number | undefined): string =>
     time === undefined ? "never" : `${secondText(time)} (${ageText(now - time)})`;
   return table(
@@ -89,9 +89,9 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
         "last failure",
         lastFailure === undefined ? "none" : `${secondText(lastFailure.at)}: ${lastFailure.reason}`,
       ],
-      ...(verified === undefined
+      ...(lastVerification === undefined
         ? []
-        : [["last verification", `${formatTime(verified.at)}, ${verified.hasPassed ? "passed" : "failed"}`]]),
+        : [["last verification", `${formatTime(lastVerification.at)}, ${lastVerification.hasPassed ? "passed" : "failed"}`]]),
       ...(histories === undefined ? [] : [["history", histories.own]]),
       ...(histories?.foreign.length ? [["other clusters in the target", histories.foreign.join(", ")]] : []),
       ...(unusable === undefined
@@ -108,7 +108,7 @@ export function summaryText({ id, bytes, revision }: BackupSummary): string {
   return `${id}, revision ${revision}, ${sizeText(bytes)}`;
 }
 
-function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined): JsonObject {
+function backupJson(manifest: Manifest, chainLink: BackupLink<Manifest> | undefined): JsonObject {
   const { id, kind, parent, revision, createdAt, data, keys, encryption, clusterId, hashKv } = manifest;
   return {
     id,
@@ -120,7 +120,7 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
     clusterId: hexId(clusterId),
     bytes: data.bytes,
     sha256: data.sha256,
-    chain: link?.length ?? null,
+    chain: chainLink?.length ?? null,
     encryptionKeyId: encryption?.keyId,
     hashKv: hashKv?.hash,
     pieces: manifest.stream?.pieces,

@@ -23,7 +23,7 @@ const PROGRESS_TIMEOUT_MS = 330_000;
 /** The backup that `quorate backup now` requests. */
 export interface BackupNowRequest {
   readonly full: boolean;
-  /** The backup is made even if the target has lost the earlier ones. */
+  /** Makes the backup even if earlier backups have disappeared from the backup target. */
   readonly beginAnew?: true | undefined;
   /**
    * The rate limit for reading from the member. May be `Infinity`. Default: the rate of scheduled backups.
@@ -31,10 +31,12 @@ export interface BackupNowRequest {
   readonly bytesPerSecond: number | undefined;
 }
 
-/** The brokers answer, but no backup agent does. */
+/** The brokers are reachable, but no backup agent responds. */
 export class NoAgentError extends CommandError {}
 
-/** A connection to the broker of a cluster with permissions for backups, or those of an administrator. */
+/**
+ * A command's connection to a cluster's NATS broker, logged in with either the backup role or the admin role.
+ */
 export class BrokerConnection implements AsyncDisposable {
   #inboxCount = 0;
 
@@ -76,9 +78,10 @@ export class BrokerConnection implements AsyncDisposable {
   }
 
   /**
-   * Asks the active agent for its status.
+   * Asks the active backup agent for its status.
    *
-   * @param storeFlag The command's flag that makes an agent unnecessary, for the error message.
+   * @param storeFlag The flag that the error message suggests for naming the backup store directly, without
+   *   an agent.
    * @throws {CommandError} No agent is active.
    */
   async status(storeFlag?: "--from" | "--target"): Promise<AgentStatus> {
@@ -106,7 +109,7 @@ export class BrokerConnection implements AsyncDisposable {
    */
   async backUp(
     { full, beginAnew, bytesPerSecond }: BackupNowRequest,
-    progress: (notice: BackupNotice) => void,
+    onProgress: (notice: BackupNotice) => void,
   ): Promise<BackupNotice> {
     // Fails at once if no agent is active.
     const { bytesPerSecondMax = Infinity } = await this.status("--target");
@@ -115,23 +118,23 @@ export class BrokerConnection implements AsyncDisposable {
         `The agent's --bytes-per-second limits the backup to ${sizeText(bytesPerSecondMax)} a second`,
       );
     return await new Promise((resolve, reject) => {
-      const giveUp = (): void =>
+      const rejectOnTimeout = (): void =>
         reject(
           new CommandError(
             `The agent sent no further notice about the backup. \`${commandName()} backup status\` shows its result.`,
           ),
         );
-      let progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, giveUp);
-      const receive = ({ payload, headers }: InboundMessage): void => {
+      let progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, rejectOnTimeout);
+      const handleAgentMessage = ({ payload, headers }: InboundMessage): void => {
         progressTimer.cancel();
-        const refusal = headers?.["Nats-Service-Error"];
-        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
+        const serviceError = headers?.["Nats-Service-Error"];
+        if (serviceError !== undefined) return reject(new CommandError(`The agent refuses: ${serviceError}.`));
         const notice = JSON.parse(decodeUtf8(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
-        progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, giveUp);
-        progress(notice);
+        progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, rejectOnTimeout);
+        onProgress(notice);
       };
-      this.transport.subscribe(this.inbox, receive);
+      this.transport.subscribe(this.inbox, handleAgentMessage);
       const request = utf8(
         JSON.stringify({ full, beginAnew, bytesPerSecond: bytesPerSecond === Infinity ? 0 : bytesPerSecond }),
       );
@@ -139,7 +142,7 @@ export class BrokerConnection implements AsyncDisposable {
     });
   }
 
-  /** Returns a subject of this connection for the responses to one request. */
+  /** Returns a new NATS inbox subject for the responses to one request. */
   newInbox(): string {
     this.#inboxCount += 1;
     return `${this.inbox.slice(0, -1)}${this.#inboxCount}`;
@@ -151,13 +154,13 @@ export class BrokerConnection implements AsyncDisposable {
 }
 
 /**
- * Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the
- * user.
+ * Fails the pending request if the transport has logged a permission error from the broker. Other transport
+ * notices, such as a reconnect, are ignored.
  */
 function reportIfDenied(
-  denied: DeniedRequest,
+  deniedRequest: DeniedRequest,
   logFields: Readonly<Record<string, unknown>> | undefined,
 ): void {
   const notice = logFields?.["notice"] as TransportNotice | undefined;
-  if (notice?.kind === "permission-denied") denied.reportDenied(notice.subject);
+  if (notice?.kind === "permission-denied") deniedRequest.reportDenied(notice.subject);
 }

@@ -9,7 +9,10 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "./broker-connection";
 
-/** The backup target of a cluster, with what is needed to open it. */
+/**
+ * A cluster's backup target (the directory or S3 bucket with its backups), and the key and credentials to
+ * open the target.
+ */
 export interface FoundTarget extends BackupAccess {
   readonly cluster: string;
   /** The status of the active agent. Missing if no agent has responded. */
@@ -17,42 +20,42 @@ export interface FoundTarget extends BackupAccess {
 }
 
 /**
- * Finds the backup target of the cluster that the flags select: that of its active agent, or else the one in
- * the settings of `quorate init`. The caller will open the target's files, so on a member's machine root
- * switches to the member's user.
+ * Finds where the selected cluster stores its backups. Asks the active backup agent first, and falls back to
+ * the settings that `quorate init` installed. If root runs the command on a member's machine, the process
+ * switches to the member's OS user, because the caller will open the backup files.
  *
- * @throws {CommandError} There is neither an agent nor such a setting.
+ * @throws {CommandError} No agent responds, and no backup target is configured.
  */
 export async function findTarget(flags: ConnectionFlags & { readonly from?: string }): Promise<FoundTarget> {
-  const owner = flags.from === undefined ? await findMemberUser(flags) : undefined;
-  if (owner !== undefined) await becomeServiceUser(owner, flags);
-  const installed = findInstallation(flags);
+  const memberUser = flags.from === undefined ? await findMemberUser(flags) : undefined;
+  if (memberUser !== undefined) await becomeServiceUser(memberUser, flags);
+  const installation = findInstallation(flags);
   try {
     return await queryAgentTarget(flags);
   } catch (error) {
-    if (!(error instanceof CommandError) || error.exitCode === 2 || installed?.backups === undefined)
+    if (!(error instanceof CommandError) || error.exitCode === 2 || installation?.backups === undefined)
       throw error;
     printWarning(
-      `no backup agent answers, so this reads ${installed.backups.target} from the settings of quorate init`,
+      `no backup agent answers, so this reads ${installation.backups.target} from the settings of quorate init`,
     );
-    return { ...installed.backups, cluster: installed.cluster };
+    return { ...installation.backups, cluster: installation.cluster };
   }
 }
 
 /**
- * Returns the OS user that runs the cluster's member on this machine, if this command runs as root. It
- * doesn't matter with whose secret root logs in.
+ * If this command runs as root, returns the OS user that runs the cluster's member on this machine. The
+ * result doesn't depend on which broker credentials root uses.
  */
 async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
-  const installed = findInstallation(flags);
-  if (installed !== undefined && "owner" in installed) return installed.owner;
-  // The request to the agent will report the error.
+  const installation = findInstallation(flags);
+  if (installation !== undefined && "owner" in installation) return installation.owner;
+  // Ignore an error here. The later request to the backup agent fails in the same way, and reports the error.
   const address = await resolveClusterAddress(flags).catch(() => undefined);
-  const path = address?.flags.brokerCredentials;
-  if (path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)) return ownerOf(path);
+  const credentialsPath = address?.flags.brokerCredentials;
+  if (credentialsPath !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(credentialsPath)) return ownerOf(credentialsPath);
   const member = readableMember();
-  const cluster = installed?.cluster ?? (address?.isDevelopment === false ? address.cluster : undefined);
+  const cluster = installation?.cluster ?? (address?.isDevelopment === false ? address.cluster : undefined);
   return member?.cluster === cluster ? member?.owner : undefined;
 }
 
@@ -73,17 +76,18 @@ async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
 }
 
 /**
- * Returns how to open the agent's target from this machine. The agent reports paths on its own machine. If
- * such a file doesn't exist here, the installed copy is used instead.
+ * Returns the address, key file and S3 credentials for opening the backup agent's target from this machine.
+ * The agent reports paths on its own machine. If a reported file doesn't exist here, the file that `quorate
+ * init` installed is used.
  */
-export function accessOfAgent(status: AgentStatus, installed: BackupAccess | undefined): BackupAccess {
+export function accessOfAgent(status: AgentStatus, installedAccess: BackupAccess | undefined): BackupAccess {
   const { encryptionKeyFile: keyFile, s3Files, last } = status;
   const existsLocally = (path: string | undefined): boolean => path !== undefined && existsSync(path);
   const isUnencrypted = keyFile === undefined && last?.encrypted === false;
-  const fallbackKeyFile = isUnencrypted ? undefined : installed?.encryptionKeyFile;
+  const fallbackKeyFile = isUnencrypted ? undefined : installedAccess?.encryptionKeyFile;
   return {
     target: status.targetAddress,
     encryptionKeyFile: existsLocally(keyFile) ? keyFile : fallbackKeyFile,
-    s3Files: existsLocally(s3Files?.credentialsFile) ? s3Files : (installed?.s3Files ?? s3Files),
+    s3Files: existsLocally(s3Files?.credentialsFile) ? s3Files : (installedAccess?.s3Files ?? s3Files),
   };
 }

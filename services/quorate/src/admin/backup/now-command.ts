@@ -16,7 +16,7 @@ import { BrokerConnection, type BackupNowRequest } from "./broker-connection";
 import { withBackupErrors } from "./target-access";
 import { useS3Settings } from "../../connection/s3-settings";
 
-/** How long an interrupted backup gets to remove its data. */
+/** How long an interrupted backup may take to remove its partial data. */
 const CLEANUP_TIMEOUT_MS = 3000;
 
 /** Builds `quorate backup now`, which makes a backup through the agent or in this process. */
@@ -59,11 +59,11 @@ export function nowCommand(): Command {
           flags,
           target === undefined ? "admin" : "backup",
         );
-        const bar = new ProgressBar(process.stderr);
-        const progress = (step: BackupNotice): void => showProgress(bar, step);
+        const progressBar = new ProgressBar(process.stderr);
+        const onProgress = (step: BackupNotice): void => showProgress(progressBar, step);
         const pendingBackup =
           target === undefined
-            ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, progress)
+            ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, onProgress)
             : backUpInProcess(
                 connection,
                 {
@@ -74,17 +74,17 @@ export function nowCommand(): Command {
                   keyFile: flags.encryptionKeyFile,
                   isUnencrypted: flags.unencrypted === true,
                 },
-                progress,
+                onProgress,
               );
-        const notice = await pendingBackup.finally(() => bar.end());
+        const notice = await pendingBackup.finally(() => progressBar.end());
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
         if ("hasLeader" in notice) {
-          const stored =
+          const storedStateText =
             notice.kind === "made"
               ? `What the members that answer have is stored in ${summaryText(notice.backup)}`
               : `The members that answer have nothing after ${summaryText(notice.since)}`;
           throw new CommandError(
-            `The backups may lack acknowledged writes: no quorum answers, or its members lag. ${stored}. \`${commandName()} doctor\` shows what the cluster lacks.`,
+            `The backups may lack acknowledged writes: no quorum answers, or its members lag. ${storedStateText}. \`${commandName()} doctor\` shows what the cluster lacks.`,
           );
         }
         if (isJson)
@@ -100,7 +100,7 @@ export function nowCommand(): Command {
 async function backUpByAgent(
   connection: BrokerConnection,
   request: BackupNowRequest,
-  progress: (notice: BackupNotice) => void,
+  onProgress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const onInterrupt = (): void => {
     printWarning(
@@ -109,7 +109,7 @@ async function backUpByAgent(
     process.kill(process.pid, "SIGINT");
   };
   process.once("SIGINT", onInterrupt);
-  return await connection.backUp(request, progress).finally(() => process.off("SIGINT", onInterrupt));
+  return await connection.backUp(request, onProgress).finally(() => process.off("SIGINT", onInterrupt));
 }
 
 async function backUpInProcess(
@@ -126,21 +126,22 @@ async function backUpInProcess(
     readonly keyFile: string | undefined;
     readonly isUnencrypted: boolean;
   },
-  progress: (notice: BackupNotice) => void,
+  onProgress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   using _settings = await useS3Settings(target);
   const location = await locateBlobStore(target, { create: true, warn: printWarning });
   await using store = await location.open();
   tuneForBulkData();
-  const abort = new AbortController();
-  const stop = (): void => {
-    abort.abort();
-    // A hanging blob store must not delay the exit. Leftover blobs don't form a backup, and are swept later.
+  const abortController = new AbortController();
+  const abortBackup = (): void => {
+    abortController.abort();
+    // A hanging blob store must not delay the exit. Any leftover blobs are not a valid backup, and are
+    // garbage-collected later.
     setTimeout(() => void store[Symbol.asyncDispose](), CLEANUP_TIMEOUT_MS).unref();
   };
-  process.once("SIGINT", stop);
-  process.once("SIGTERM", stop);
+  process.once("SIGINT", abortBackup);
+  process.once("SIGTERM", abortBackup);
   const pendingBackup = makeBackup(
     {
       cluster,
@@ -152,11 +153,11 @@ async function backUpInProcess(
       bytesPerSecondMax: bytesPerSecond,
     },
     { transport, store, logger: SILENT_LOGGER },
-    abort.signal,
-    (step) => progress({ kind: "progress", ...step }),
+    abortController.signal,
+    (step) => onProgress({ kind: "progress", ...step }),
   );
   return await denied.guard(pendingBackup).catch(async (error: unknown) => {
-    abort.abort();
+    abortController.abort();
     await pendingBackup.catch(() => undefined);
     throw error;
   });
@@ -165,6 +166,6 @@ async function backUpInProcess(
 function showProgress(bar: ProgressBar, notice: BackupNotice): void {
   if (notice.kind !== "progress") return;
   const activeLabel = notice.phase === "write" ? "written" : "read back";
-  const done = notice.phase === "wait" ? "waiting" : activeLabel;
-  bar.show(`${sizeText(notice.bytes)} ${done}`, notice.share ?? 0);
+  const phaseLabel = notice.phase === "wait" ? "waiting" : activeLabel;
+  bar.show(`${sizeText(notice.bytes)} ${phaseLabel}`, notice.share ?? 0);
 }

@@ -33,8 +33,8 @@ interface PruneFlags extends StoreFlags, Partial<Record<`keep${Capitalize<keyof 
 }
 
 /**
- * `quorate backup prune`: removes what no agent removes by itself. It writes nothing, so it works in a full
- * target.
+ * `quorate backup prune`: removes backups that no backup agent removes by itself. The command writes nothing,
+ * so it also works if the backup target is full.
  */
 export function pruneCommand(): Command {
   const command = storeCommand("prune")
@@ -78,34 +78,34 @@ async function prune(
   if (histories.length === 0)
     throw new CommandError(`There are no backups${problems.length > 0 ? " that can be read" : ""}.`);
   process.stderr.write(`${historyTable(histories)}\n`);
-  const planned = planRemoval(contents, policy, flags);
-  const ids = planned.map(({ id }) => id);
-  process.stdout.write(isJson ? jsonLine({ remove: ids }) : planText(contents, planned));
+  const backupsToRemove = planRemoval(contents, policy, flags);
+  const ids = backupsToRemove.map(({ id }) => id);
+  process.stdout.write(isJson ? jsonLine({ remove: ids }) : planText(contents, backupsToRemove));
   for (const { id, isReplaced } of histories)
     if (!isReplaced && flags.removeHistory?.includes(id) === true)
       printWarning(
         `Nothing has replaced ${id}. Its cluster may still run, or these may be the only backups of one that has lost its disk`,
       );
-  if (planned.length === 0 || flags.dryRun === true) return;
+  if (backupsToRemove.length === 0 || flags.dryRun === true) return;
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
-  // While the prompt was open, an agent may have built on one of these backups, or a backup that is to stay
-  // may have been lost. So plan again.
-  const stillPlanned = planRemoval(await repository.list(() => false), policy, flags).filter(({ id }) =>
+  // Plan the removal again. While the prompt was open, an agent may have made an incremental backup on top of
+  // one of these backups, or a backup that should stay may have been lost.
+  const confirmedBackups = planRemoval(await repository.list(() => false), policy, flags).filter(({ id }) =>
     ids.includes(id),
   );
   const progress = new ProgressLine(process.stderr, "backups");
-  for (const backup of stillPlanned.toReversed()) {
+  for (const backup of confirmedBackups.toReversed()) {
     await repository.remove(backup);
-    progress.add("removed", 1, stillPlanned.length);
+    progress.add("removed", 1, confirmedBackups.length);
   }
   progress.end();
-  // An earlier call may have been interrupted between the blobs of a backup.
+  // Delete orphaned blobs: an earlier prune may have been interrupted after removing only part of a backup.
   await repository.sweep(Date.now()).catch((error: unknown) => printWarning(messageOf(error)));
-  process.stderr.write(textLine(`Removed ${countAndSizeText(stillPlanned)}.`));
+  process.stderr.write(textLine(`Removed ${countAndSizeText(confirmedBackups)}.`));
 }
 
 /**
- * Returns the backups to remove, in the reverse order of their removal.
+ * Returns the backups to remove. The caller must remove them from last to first.
  *
  * @throws {CommandError} The flags select nothing, or no restorable backup would be left.
  */
@@ -114,30 +114,31 @@ function planRemoval(
   policy: RetentionPolicy | undefined,
   flags: PruneFlags,
 ): Manifest[] {
-  const { histories, covered } = contents;
-  const discarded = (flags.removeHistory ?? []).map((id) => requireHistory(histories, id));
-  if (policy === undefined && discarded.length === 0)
+  const { histories, covered: mergedSegments } = contents;
+  const discardedHistories = (flags.removeHistory ?? []).map((id) => requireHistory(histories, id));
+  if (policy === undefined && discardedHistories.length === 0)
     throw usageError("Say what to remove: --remove-history with a history above, or a --keep-* option.");
-  const staying = histories.filter((history) => !discarded.includes(history));
+  const remainingHistories = histories.filter((history) => !discardedHistories.includes(history));
   const unusableIds = unusableBackupIds(contents);
   if (
-    !staying.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0)
+    !remainingHistories.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0)
   )
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
-  const removed = new Set(planDiscard(contents, discarded));
+  const backupsToRemove = new Set(planDiscard(contents, discardedHistories));
   if (policy !== undefined)
-    for (const backup of planExpiry(contents, historyToThin(staying, flags), policy, Date.now()))
-      removed.add(backup);
-  // Segments that were merged must be removed too. Left behind, they would reappear as backups of their own.
-  const streams = new Set([...removed].map(({ stream }) => stream?.id));
-  return [...removed, ...covered.filter(({ stream }) => streams.has(stream?.id))];
+    for (const backup of planExpiry(contents, chooseHistoryForRetention(remainingHistories, flags), policy, Date.now()))
+      backupsToRemove.add(backup);
+  // A continuous backup consists of segments, which are merged into larger backups. Remove the merged
+  // segments too, or they would be listed again as separate backups.
+  const continuousBackupIds = new Set([...backupsToRemove].map(({ stream }) => stream?.id));
+  return [...backupsToRemove, ...mergedSegments.filter(({ stream }) => continuousBackupIds.has(stream?.id))];
 }
 
-/** The history to which `--keep-*` applies. */
-function historyToThin(staying: readonly History<Manifest>[], { history }: PruneFlags): History<Manifest> {
-  if (history !== undefined) return requireHistory(staying, history);
-  const [only, ...others] = staying.filter(({ isReplaced }) => !isReplaced);
-  if (only !== undefined && others.length === 0) return only;
+/** Returns the backup history (the backups of one cluster) to which the `--keep-*` flags apply. */
+function chooseHistoryForRetention(remainingHistories: readonly History<Manifest>[], { history }: PruneFlags): History<Manifest> {
+  if (history !== undefined) return requireHistory(remainingHistories, history);
+  const [currentHistory, ...others] = remainingHistories.filter(({ isReplaced }) => !isReplaced);
+  if (currentHistory !== undefined && others.length === 0) return currentHistory;
   throw usageError("--keep-* applies to one history. Choose one of those above with --history.");
 }
 
@@ -171,16 +172,16 @@ function parseRetentionPolicy(flags: PruneFlags): RetentionPolicy | undefined {
   return overrides.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(overrides) };
 }
 
-function planText({ histories }: TargetContents, planned: readonly Manifest[]): string {
-  if (planned.length === 0)
+function planText({ histories }: TargetContents, backupsToRemove: readonly Manifest[]): string {
+  if (backupsToRemove.length === 0)
     return "Nothing is to be removed: each backup is kept, or another one needs it. If the target is full, it needs more space.\n";
-  const removed = new Set(planned);
-  const lines = histories.flatMap(({ id, ownBackups: made }) => {
-    const toRemove = made.filter((backup) => removed.has(backup));
+  const removed = new Set(backupsToRemove);
+  const lines = histories.flatMap(({ id, ownBackups }) => {
+    const toRemove = ownBackups.filter((backup) => removed.has(backup));
     if (toRemove.length === 0) return [];
-    const span = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;
-    const head = `Of the history ${id}, remove ${countAndSizeText(toRemove)} from ${span}, and keep ${made.length - toRemove.length}:`;
-    return [head, ...toRemove.map((backup) => `  ${backup.id}`)];
+    const timeSpanText = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;
+    const heading = `Of the history ${id}, remove ${countAndSizeText(toRemove)} from ${timeSpanText}, and keep ${ownBackups.length - toRemove.length}:`;
+    return [heading, ...toRemove.map((backup) => `  ${backup.id}`)];
   });
   return `${lines.join("\n")}\n`;
 }

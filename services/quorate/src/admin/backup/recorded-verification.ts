@@ -7,19 +7,19 @@ import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
 
-/** How long to wait for a refused connection. A closed port refuses within one round trip. */
+/** The timeout for probing a broker's port. A closed port refuses the connection within one round trip. */
 const PORT_PROBE_TIMEOUT_MS = 300;
 
 /**
- * Waits for a verification, and reports its outcome to the cluster, where the web UI and `quorate events`
- * show it.
+ * Waits for a backup verification, and reports the outcome to the cluster. The web UI and `quorate events`
+ * show that outcome.
  */
 export async function reportVerification(
   flags: StoreFlags,
   repository: BackupRepository,
   verification: Promise<Manifest>,
 ): Promise<void> {
-  const record = async (hasPassed: boolean, backups: readonly Manifest[]): Promise<void> => {
+  const recordOutcome = async (hasPassed: boolean, backups: readonly Manifest[]): Promise<void> => {
     if (await isClusterStopped(flags)) return;
     await using connection = await BrokerConnection.open(flags, "backup");
     if (connection.cluster !== repository.cluster) return;
@@ -27,20 +27,21 @@ export async function reportVerification(
   };
   const recordFailure = async (error: unknown): Promise<void> => {
     const { manifests, problems } = await repository.list(() => false);
-    // A missing key, a mistyped id or a full disk says nothing about the backups.
+    // Record a failure only if the backups are at fault. A missing key, a mistyped id or a full disk says
+    // nothing about them.
     const causes = [error, (error as Error).cause, ...problems.map((problem) => problem.error)];
     if (
       error instanceof UnusableBackupsError ||
       causes.some((cause) => cause instanceof PointUnavailableError || hasErrorCode(cause, CORRUPTION_CODES))
     )
-      await record(false, manifests);
+      await recordOutcome(false, manifests);
   };
   if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
-  // Backups are often verified while no cluster runs, and the command's result must not depend on one.
+  // Errors in reporting the outcome are ignored: backups are often verified while the cluster is down.
   await verification.then(
     // The `nats` package never closes its socket to a broker that hangs. Setting an exit code makes the
     // process exit anyway.
-    (verified) => record(true, [verified]).catch(() => void (process.exitCode = 0)),
+    (verifiedBackup) => recordOutcome(true, [verifiedBackup]).catch(() => void (process.exitCode = 0)),
     async (error: unknown) => {
       await recordFailure(error).catch(() => undefined);
       throw error;
@@ -49,8 +50,8 @@ export async function reportVerification(
 }
 
 /**
- * Returns true if no broker's port is open. This is faster than a NATS connection, which would retry for two
- * seconds.
+ * Returns true if every broker's port refuses connections. Probing the ports is faster than opening a NATS
+ * connection, which would retry for two seconds.
  */
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
   const { servers } = await resolveClusterAddress(flags, "backup");

@@ -1,4 +1,4 @@
-/** How the commands that read a target find it, and how they show its errors. */
+/** The flags that tell a backup command where the backups are stored, and which key decrypts them. */
 import { existsSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import {
@@ -37,19 +37,20 @@ export function storeCommand(name: string): Command {
 }
 
 /**
- * What the cluster knows about its backup target: which backups should be there, and which history is its
- * own.
+ * What the cluster knows about its backup target: which backups should exist there, and which backup history
+ * belongs to this cluster.
  */
 export interface ClusterBackupInfo {
+  /** The last backups that the cluster's agent and members have recorded for the target. */
   readonly remembered: readonly RememberedBackup[];
-  /** The history of the running cluster, if its agent has answered. */
+  /** The id of the running cluster's backup history, if its backup agent has responded. */
   readonly history: string | undefined;
 }
 
 /** Opens the backup repository that the flags select, runs `action` with it, and closes it. */
 export async function withRepository<T>(
   flags: StoreFlags,
-  action: (repository: BackupRepository, knowledge: ClusterBackupInfo) => Promise<T>,
+  action: (repository: BackupRepository, clusterBackupInfo: ClusterBackupInfo) => Promise<T>,
 ): Promise<T> {
   const target = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
   const { from = target!.target, encryptionKeyFile = target?.encryptionKeyFile } = flags;
@@ -62,40 +63,40 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = target?.cluster ?? (await resolveClusterName(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may
-  // belong to another cluster.
+  // With --from, a running cluster is queried only if the flags or admin/env.sh name that cluster. A broker
+  // that happens to run on this machine may belong to another cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
-  const running = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
-  const remembered = await findRememberedBackups(
+  const agentTarget = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
+  const rememberedBackups = await findRememberedBackups(
     { target: from, s3Files: target?.s3Files },
     flags.dataDir,
-    running,
+    agentTarget,
   );
-  const ownBackups = filterByCluster(remembered, cluster);
-  // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been
-  // replaced since.
+  const ownBackups = filterByCluster(rememberedBackups, cluster);
+  // Trust only the history id from a running agent, whose records are the only ones with `createdAt`. The
+  // history that a stopped member has recorded may have been replaced since.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
   const history = target?.status?.histories?.own ?? reportedByAgent?.history;
   return await action(repository, { remembered: ownBackups, history });
 }
 
 /**
- * Returns the name of the cluster whose backups are meant. After a disaster no cluster is running that could
- * report its name, so it is read from the blob store.
+ * Returns the name of the cluster whose backups the command should use. After a disaster no running cluster
+ * can report its name, so the name is read from the blob store.
  *
  * @throws {CommandError} The store has only backups of other clusters, or has several and none is chosen.
  */
 async function resolveClusterName(store: BlobStore, flags: StoreFlags): Promise<string> {
   if (flags.dataDir !== undefined) return (await resolveClusterAddress(flags)).cluster;
-  const requested = flags.cluster ?? process.env["QUORATE_CLUSTER"];
+  const requestedName = flags.cluster ?? process.env["QUORATE_CLUSTER"];
   const clusters = await listClusterNames(store, printWarning);
-  const [only = "none"] = clusters;
-  if (clusters.length === 0 || (requested ? clusters.includes(requested) : clusters.length === 1))
-    return requested || only;
+  const [firstName = "none"] = clusters;
+  if (clusters.length === 0 || (requestedName ? clusters.includes(requestedName) : clusters.length === 1))
+    return requestedName || firstName;
   const names = clusters.map((name) => `"${name}"`).join(", ");
-  throw requested
+  throw requestedName
     ? new CommandError(
-        `There are no backups of the cluster "${requested}" in ${store.location}, only of ${names}. Give another --cluster.`,
+        `There are no backups of the cluster "${requestedName}" in ${store.location}, only of ${names}. Give another --cluster.`,
       )
     : usageError(
         `There are backups of several clusters in ${store.location}: ${names}. Choose one with --cluster.`,

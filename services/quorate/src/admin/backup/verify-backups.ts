@@ -1,4 +1,4 @@
-/** `quorate backup verify`: the rehearsal of a restore. */
+/** `quorate backup verify`: tests the backups by restoring them into a temporary directory. */
 import { tmpdir } from "node:os";
 import {
   BackupRemovedError,
@@ -37,17 +37,17 @@ export interface VerifyFlags {
  */
 export async function verify(
   repository: BackupRepository,
-  knowledge: ClusterBackupInfo,
+  clusterBackupInfo: ClusterBackupInfo,
   id: string | undefined,
   {
     all = false,
-    history = id === undefined ? knowledge.history : undefined,
+    history = id === undefined ? clusterBackupInfo.history : undefined,
     scratchDirectory = tmpdir(),
   }: VerifyFlags,
 ): Promise<Manifest> {
   if (all) await verifyAllChecksums(repository);
   const choice = {
-    remembered: knowledge.remembered,
+    remembered: clusterBackupInfo.remembered,
     ...(history !== undefined && { history }),
     ...(id !== undefined && { backup: id }),
   };
@@ -57,15 +57,15 @@ export async function verify(
   );
   tuneForBulkData();
   const { point } = await restorePoint.read(async (plan, state): Promise<RestorePlan> => {
-    using rows = new RowProgress(plan.point);
-    await hashInScratchDirectory({ ...state, scratchDirectory, progress: rows.progress });
+    using rowProgress = new RowProgress(plan.point);
+    await hashInScratchDirectory({ ...state, scratchDirectory, progress: rowProgress.progress });
     return plan;
   });
   for (const backup of all ? [] : point.chain) process.stdout.write(intactLine(backup));
   process.stdout.write(textLine(`Revision ${point.revision} can be restored.`));
-  // Backups that are encrypted with a former key are intact, and are meant to stay.
-  const corrupt = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
-  if (id === undefined && corrupt.length > 0) throw unusableBackupsError(corrupt.length);
+  // A backup that is encrypted with a former key isn't corrupt, and is kept on purpose.
+  const corruptionProblems = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
+  if (id === undefined && corruptionProblems.length > 0) throw unusableBackupsError(corruptionProblems.length);
   return point.chain.at(-1)!;
 }
 
@@ -75,50 +75,52 @@ export async function verify(
  * @throws {CommandError} A backup can't be used.
  */
 async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
-  const { manifests: listed, problems } = await repository.list(() => false);
-  // A continuous backup writes its first segments while its full backup is still running. Those are skipped.
-  const streamsWithFullBackup = new Set(
-    listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])),
+  const { manifests: listedManifests, problems } = await repository.list(() => false);
+  // A continuous backup writes its first incremental segments while its initial full backup is still running.
+  // Segments without a finished full backup are skipped.
+  const continuousIdsWithFullBackup = new Set(
+    listedManifests.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])),
   );
-  const manifests = listed.filter(
-    ({ stream }) => stream === undefined || streamsWithFullBackup.has(stream.id),
+  const manifests = listedManifests.filter(
+    ({ stream }) => stream === undefined || continuousIdsWithFullBackup.has(stream.id),
   );
-  // Problems of listed backups are left out here, because reading them below finds these again.
-  const faults = problems.filter((problem) => !listed.some((manifest) => manifest.id === problem.id));
-  for (const { error } of faults) process.stderr.write(textLine(error.message));
-  const links = chainLinksById(manifests);
-  const bad = new Set<Manifest>();
-  const bar = new ProgressBar(process.stderr);
+  // Leave out the problems of backups that have a manifest, because verifying those backups below reports the
+  // same problems.
+  const unlistedBackupProblems = problems.filter((problem) => !listedManifests.some((manifest) => manifest.id === problem.id));
+  for (const { error } of unlistedBackupProblems) process.stderr.write(textLine(error.message));
+  const chainLinks = chainLinksById(manifests);
+  const unusableBackups = new Set<Manifest>();
+  const progressBar = new ProgressBar(process.stderr);
   const totalBytes = manifests.reduce((sum, { data }) => sum + data.bytes, 0);
-  let earlierBytes = 0;
-  const progress = (bytes: number): void =>
-    bar.show(
-      `${sizeText(earlierBytes + bytes)} of ${sizeText(totalBytes)} read`,
-      (earlierBytes + bytes) / totalBytes,
+  let verifiedBytes = 0;
+  const showProgress = (bytes: number): void =>
+    progressBar.show(
+      `${sizeText(verifiedBytes + bytes)} of ${sizeText(totalBytes)} read`,
+      (verifiedBytes + bytes) / totalBytes,
     );
   for (const manifest of manifests) {
     try {
-      const link = links.get(manifest.id);
+      const link = chainLinks.get(manifest.id);
       // Throws an error that names the missing backup.
       if (link === undefined) requireChain(manifests, manifest.id);
-      await repository.verify(manifest, progress).finally(() => bar.clear());
-      earlierBytes += manifest.data.bytes;
+      await repository.verify(manifest, showProgress).finally(() => progressBar.clear());
+      verifiedBytes += manifest.data.bytes;
       const parent = link?.previous?.backup;
-      if (parent !== undefined && bad.has(parent)) {
-        bad.add(manifest);
+      if (parent !== undefined && unusableBackups.has(parent)) {
+        unusableBackups.add(manifest);
         process.stderr.write(
           textLine(`Backup ${manifest.id} can't be restored, because it needs ${parent.id}`),
         );
       } else process.stdout.write(intactLine(manifest));
     } catch (error) {
-      // The agent has merged this backup into another one, and has checked both while doing so.
+      // The backup agent has just merged this backup into another backup, and checked both during the merge.
       if (error instanceof BackupRemovedError) continue;
       if (!isExpectedBackupError(error)) throw error;
-      bad.add(manifest);
+      unusableBackups.add(manifest);
       process.stderr.write(textLine(error.message));
     }
   }
-  if (faults.length + bad.size > 0) throw unusableBackupsError(faults.length + bad.size);
+  if (unlistedBackupProblems.length + unusableBackups.size > 0) throw unusableBackupsError(unlistedBackupProblems.length + unusableBackups.size);
 }
 
 function intactLine({ id, data }: Manifest): Uint8Array {

@@ -26,8 +26,8 @@ export interface WrittenFile {
   readonly isSecret?: boolean;
 }
 
-const ACCOUNT = /^[A-Za-z0-9_-]{1,64}$/;
-const PUBLIC_KEY = /^U[A-Z2-7]{55}$/;
+const ACCOUNT_NAME_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
+const USER_NKEY_PATTERN = /^U[A-Z2-7]{55}$/;
 
 /**
  * Returns the accounts that `--importers` names.
@@ -39,15 +39,15 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
     if (importers === undefined) return [];
     throw usageError("--importers needs --account, the account of the cluster.");
   }
-  if (!ACCOUNT.test(account))
+  if (!ACCOUNT_NAME_PATTERN.test(account))
     throw usageError(`--account "${account}" is not 1 to 64 letters, digits, _ and -.`);
   if (anyClient === true) throw usageError("--any-client is for brokers without accounts.");
   const users = (importers?.split(",") ?? []).map((entry) => {
     const [, name = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(entry) ?? [];
-    if (!ACCOUNT.test(name)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
+    if (!ACCOUNT_NAME_PATTERN.test(name)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
     if (name === account)
       throw usageError(`--importers: ${name} is the cluster's own account. Its applications are --clients.`);
-    return { name, login: PUBLIC_KEY.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
+    return { name, login: USER_NKEY_PATTERN.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
   });
   return [...Map.groupBy(users, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,
@@ -56,8 +56,8 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
 }
 
 /**
- * Returns one file for the configuration block of each account. If `nsc` manages the accounts, returns one
- * list of streams instead.
+ * Returns one broker configuration file for each NATS account. If `nsc` manages the accounts, returns a
+ * single file that lists the stream exports and imports instead.
  *
  * @throws {CommandError} Only some of the users are managed by `nsc`.
  */
@@ -67,21 +67,21 @@ export function accountFiles(
     readonly name: string;
     readonly logins: readonly BrokerLogin[];
   },
-  others: readonly ImportingAccount[],
+  importers: readonly ImportingAccount[],
 ): WrittenFile[] {
-  const servers = clusterAccount.logins.filter(servesApplications).map(inboxTokenOf);
-  const streams = others.flatMap((other) =>
-    accountStreams({ ...clusterAccount, serverInboxTokens: servers }, other),
+  const serverInboxTokens = clusterAccount.logins.filter(servesApplications).map(inboxTokenOf);
+  const streams = importers.flatMap((importer) =>
+    accountStreams({ ...clusterAccount, serverInboxTokens }, importer),
   );
-  const unsigned = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
-  if (unsigned.length === 0) return [streamsFile({ ...clusterAccount, serverInboxTokens: servers }, others)];
-  if (unsigned.length < clusterAccount.logins.length)
+  const loginsWithoutJwt = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
+  if (loginsWithoutJwt.length === 0) return [streamsFile({ ...clusterAccount, serverInboxTokens }, importers)];
+  if (loginsWithoutJwt.length < clusterAccount.logins.length)
     throw usageError(
-      `Other users are of nsc, so ${unsigned.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
+      `Other users are of nsc, so ${loginsWithoutJwt.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
     );
-  const accountFile = (name: string, account: string, users: string): WrittenFile => ({
+  const accountFile = (name: string, account: string, usersText: string): WrittenFile => ({
     name,
-    text: `# Part of the account ${account}, for the cluster ${clusterAccount.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${formatExportsAndImports(account, streams)}`,
+    text: `# Part of the account ${account}, for the cluster ${clusterAccount.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${usersText}${formatExportsAndImports(account, streams)}`,
     instruction: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
   });
   return [
@@ -90,7 +90,7 @@ export function accountFiles(
       clusterAccount.name,
       formatAccountUsers(clusterAccount.cluster, clusterAccount.logins),
     ),
-    ...others.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
+    ...importers.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
   ];
 }
 
@@ -98,12 +98,12 @@ export function servesApplications({ roles }: PlannedLogin): boolean {
   return roles.includes("gateway") || roles.includes("fanout");
 }
 
-/** Returns the list of the exports and imports, for accounts that `nsc` keeps. */
+/** Returns the file that lists the stream exports and imports, for NATS accounts that `nsc` manages. */
 export function streamsFile(
   clusterAccount: ClusterAccount,
-  others: readonly ImportingAccount[],
+  importers: readonly ImportingAccount[],
 ): WrittenFile {
-  const streams = others.flatMap((other) => accountStreams(clusterAccount, other));
+  const streams = importers.flatMap((importer) => accountStreams(clusterAccount, importer));
   return {
     name: "streams.txt",
     text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),

@@ -58,14 +58,14 @@ interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags 
 }
 
 interface User extends PlannedLogin {
-  /** The path of its credentials. */
+  /** The path of the user's credentials file. */
   readonly secret: string;
   /** The subject token in the names of this user's inboxes. */
   readonly inbox: string;
 }
 
 /** All users and accounts that get access to the cluster. */
-interface Access {
+interface BrokerAccessPlan {
   readonly cluster: ClusterName;
   readonly users: readonly User[];
   readonly accounts: readonly ImportingAccount[];
@@ -85,10 +85,11 @@ interface Operator {
 interface UserKind {
   readonly flag: "nodes" | "members" | "gateways" | "fanouts" | "clients" | "admins" | "backups";
   readonly roles: readonly BrokerRole[];
+  /** True if such a user acts as a cluster member, and so can be limited to one member id. */
   readonly hasMember?: boolean;
 }
 
-const KINDS: readonly UserKind[] = [
+const USER_KINDS: readonly UserKind[] = [
   { flag: "nodes", roles: ["node"], hasMember: true },
   { flag: "members", roles: ["node", "gateway", "fanout", "client"], hasMember: true },
   { flag: "gateways", roles: ["gateway"] },
@@ -151,50 +152,52 @@ export function brokerConfigCommand(): Command {
 /**
  * Writes the broker configuration and the users' secrets.
  *
- * @param warn Receives warnings: what is kept from the last run, and whose permissions have grown.
+ * @param warn Receives warnings, such as which settings were kept from the last run, and which users gained
+ *   permissions.
  * @returns The text to print.
  * @throws {CommandError} A flag is invalid, or a file can't be used.
  */
 export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
   const cluster = parseClusterFlag(flags.cluster);
   const outDir = resolve(flags.out);
-  const directory = join(outDir, "credentials");
-  const planned = plannedLogins(flags);
+  const credentialsDir = join(outDir, "credentials");
+  const logins = plannedLogins(flags);
   const accounts = importingAccounts(flags);
   const operator = chooseOperator(flags, outDir);
-  const applications = planned.filter(isApplication);
+  const applications = logins.filter(isApplication);
   const oldRights = readWrittenRights(outDir, flags.account);
   const previousPrefixes =
-    flags.events === undefined ? prefixesOfLastRun(oldRights, directory, applications) : undefined;
-  const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
+    flags.events === undefined ? prefixesOfLastRun(oldRights, credentialsDir, applications) : undefined;
+  const eventReceiverNames = [...applications.map(nameWithoutKind), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf =
-    previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
+    previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, eventReceiverNames);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
     eventPrefixesOf(name)?.map(eventPrefixBytes);
-  // If the last run's files are missing, an existing credentials directory is the only sign that users may
-  // have secrets elsewhere. `nsc` keeps its users' keys itself.
+  // A user may already have a secret if the last run's files list that user. If those files are missing, an
+  // existing credentials directory is the only sign of an earlier run. Users of `nsc` are excluded, because
+  // `nsc` stores their keys itself.
   const mayHaveSecret = (name: string): boolean =>
-    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(directory));
+    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(credentialsDir));
   const secretPath = (name: string): string =>
-    operator === undefined ? findSecretPath(directory, name) : join(directory, `${name}.creds`);
-  const usersWithMissingSecret = planned
+    operator === undefined ? findSecretPath(credentialsDir, name) : join(credentialsDir, `${name}.creds`);
+  const usersWithMissingSecret = logins
     .map(({ name }) => name)
     .filter((name) => mayHaveSecret(name) && !existsSync(secretPath(name)));
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const users = planned.map((login): User => ({
+  mkdirSync(credentialsDir, { recursive: true, mode: 0o700 });
+  const users = logins.map((login): User => ({
     ...login,
     ...(operator === undefined
-      ? keptOrNewSecret(directory, login.name)
-      : plannedCreds(directory, login.name)),
-    ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(givenName(login)) }),
+      ? readOrCreateSecret(credentialsDir, login.name)
+      : plannedCreds(credentialsDir, login.name)),
+    ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(nameWithoutKind(login)) }),
   }));
-  const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.inboxTokens)];
-  const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
-  if (duplicate !== undefined)
-    throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
+  const inboxTokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.inboxTokens)];
+  const duplicateToken = inboxTokens.find((token, index) => inboxTokens.indexOf(token) < index);
+  if (duplicateToken !== undefined)
+    throw usageError(`The user ${duplicateToken} is given twice. Each needs an inbox of its own.`);
   for (const login of applications)
-    writeEventPrefixes(directory, login.name, eventPrefixesOf(givenName(login)));
-  const access: Access = {
+    writeEventPrefixes(credentialsDir, login.name, eventPrefixesOf(nameWithoutKind(login)));
+  const access: BrokerAccessPlan = {
     cluster,
     users,
     accounts: accounts.map((account) => ({ ...account, eventPrefixes: eventPrefixBytesOf(account.name) })),
@@ -212,9 +215,9 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   if (previousPrefixes !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
   const newRights = readWrittenRights(outDir, flags.account)!;
-  const changed =
+  const usersWithNewSecret =
     oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ principal }) => principal);
-  for (const user of new Set([...usersWithMissingSecret, ...changed]))
+  for (const user of new Set([...usersWithMissingSecret, ...usersWithNewSecret]))
     warn(
       `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
     );
@@ -226,16 +229,16 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
       );
     for (const principal of removedPrincipals(oldRights, newRights)) {
       warn(`No longer admitted: ${principal}.`);
-      // If a removed account's file still had its imports, a broker would refuse the reload, and everybody
-      // would keep their access.
-      const imports = join(outDir, `${principal}.conf`);
-      if (principal.startsWith("account-") && existsSync(imports))
-        writeFileSync(imports, formatExportsAndImports(principal, []));
+      // Empty the configuration file of a removed account. If that file still had imports, the broker would
+      // reject the reload, and all removed users would keep their access.
+      const accountFilePath = join(outDir, `${principal}.conf`);
+      if (principal.startsWith("account-") && existsSync(accountFilePath))
+        writeFileSync(accountFilePath, formatExportsAndImports(principal, []));
     }
   }
-  const userNames = planned.map(({ name }) => name);
+  const userNames = logins.map(({ name }) => name);
   for (const path of writeSecretList(
-    directory,
+    credentialsDir,
     userNames,
     [...(oldRights?.keys() ?? [])],
     flags.admitsAdmins,
@@ -244,40 +247,40 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const inboxHint = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [
-    ...files.map(({ name, instruction: use }) => `${join(outDir, name)}: ${use}`),
+    ...files.map(({ name, instruction }) => `${join(outDir, name)}: ${instruction}`),
     ...users.map(
       (login) =>
         `${login.secret}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inboxHint(login.inbox)}` : ""}`,
     ),
-    ...accounts.flatMap(({ name, inboxTokens: logins }) =>
-      logins.map((token) => `${token} of ${name} keeps its secret; ${inboxHint(token)}`),
+    ...accounts.flatMap(({ name, inboxTokens: accountInboxTokens }) =>
+      accountInboxTokens.map((token) => `${token} of ${name} keeps its secret; ${inboxHint(token)}`),
     ),
     "",
   ].join("\n");
 }
 
 /**
- * Returns the NATS operator, or `undefined` outside operator mode. An operator that an earlier run created is
- * used even without `--own-operator`. Otherwise a later run would seem to remove a user, but leave its JWT
- * valid.
+ * Returns the NATS operator, or `undefined` outside operator mode. If an earlier run created an operator,
+ * that operator is used even without `--own-operator`. Otherwise a later run would seem to remove a user,
+ * while the user's JWT stayed valid.
  */
 function chooseOperator(
   { operatorMode, ownOperator, account, importers }: Flags,
   outDir: string,
 ): Operator | undefined {
-  const isOwn = ownOperator === true || hasOwnOperator(outDir);
-  if (!isOwn && operatorMode !== true) return undefined;
+  const usesOwnOperator = ownOperator === true || hasOwnOperator(outDir);
+  if (!usesOwnOperator && operatorMode !== true) return undefined;
   if (account === undefined) throw usageError("Operator mode needs --account, the account of the cluster.");
-  if (isOwn && importers !== undefined)
+  if (usesOwnOperator && importers !== undefined)
     throw usageError(
       "--own-operator makes no other accounts. Name the applications in --clients, not in --importers.",
     );
-  return { kind: isOwn ? "own" : "nsc", account };
+  return { kind: usesOwnOperator ? "own" : "nsc", account };
 }
 
 /** Returns the files for brokers whose configuration lists the users. */
 function configurationFiles(
-  { cluster, users, accounts, anonymousEventPrefixes: anonymousHears }: Access,
+  { cluster, users, accounts, anonymousEventPrefixes }: BrokerAccessPlan,
   flags: Flags,
 ): WrittenFile[] {
   const logins = users.map((user): BrokerLogin => ({ ...user, ...readOrCreateIdentity(user.secret) }));
@@ -290,7 +293,7 @@ function configurationFiles(
               cluster,
               logins,
               allowsAnonymous: flags.anyClient ?? false,
-              anonymousEventPrefixes: anonymousHears,
+              anonymousEventPrefixes,
             }),
             instruction:
               "include it in the configuration of every broker, then reload (nats-server --signal reload)",
@@ -302,33 +305,33 @@ function configurationFiles(
 }
 
 /**
- * Returns the files for brokers in operator mode. The users' file comes last, because the next run compares
- * its permissions with those in the newest file.
+ * Returns the files for brokers in operator mode. The file with the users' permissions must be written last,
+ * because the next run reads the previous permissions from the newest file.
  */
 function operatorFiles(
-  { cluster, users, accounts }: Access,
+  { cluster, users, accounts }: BrokerAccessPlan,
   { kind, account }: Operator,
   outDir: string,
   warn: (line: string) => void,
 ): WrittenFile[] {
   const permissions = jwtUsers(cluster, users);
   if (kind === "own") return [signUsers(outDir, account, permissions, warn), usersFile(permissions)];
-  const servers = users.filter(servesApplications).map(({ inbox }) => inbox);
+  const serverInboxTokens = users.filter(servesApplications).map(({ inbox }) => inbox);
   return [
     nscScript(cluster, account, permissions),
-    streamsFile({ cluster, name: account, serverInboxTokens: servers }, accounts),
+    streamsFile({ cluster, name: account, serverInboxTokens }, accounts),
     usersFile(permissions),
   ];
 }
 
-function keptOrNewSecret(directory: string, name: string): Pick<User, "secret" | "inbox"> {
+function readOrCreateSecret(directory: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = findSecretPath(directory, name);
   return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
 }
 
 /**
- * Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after
- * the user. An existing user keeps its inbox, on which a process may be listening.
+ * Returns a user's `.creds` path and inbox token. A new user has no key yet, so the inbox is named after the
+ * user. An existing user keeps the same inbox, because a running process may be subscribed to it.
  */
 function plannedCreds(directory: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = join(directory, `${name}.creds`);
@@ -353,25 +356,26 @@ function isApplication({ roles }: PlannedLogin): boolean {
 }
 
 /** Returns a user's name as it was given in the flag: `app` for `client-app`. */
-function givenName({ name }: PlannedLogin): string {
+function nameWithoutKind({ name }: PlannedLogin): string {
   return name.slice(name.indexOf("-") + 1);
 }
 
 /**
- * Returns a function that gives the event prefixes which the last run allowed to a name, and none for a new
- * name. Returns `undefined` if that run had no `--events`.
+ * Recovers the `--events` setting of the last run. Returns a function that maps a user or account name to the
+ * key prefixes whose events it may receive; a new name gets no prefixes. Returns `undefined` if the last run
+ * had no `--events`.
  */
 function prefixesOfLastRun(
-  before: Rights | undefined,
+  previousRights: Rights | undefined,
   directory: string,
   applications: readonly PlannedLogin[],
 ): ((name: string) => string[] | undefined) | undefined {
-  const prefixesByName = eventPrefixesByName(before);
-  // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved
-  // to the brokers.
+  const prefixesByName = eventPrefixesByName(previousRights);
+  // The prefixes are also recorded in the credentials directory, so they are found even if permissions.conf
+  // was moved to the brokers.
   for (const login of applications) {
-    const recorded = readEventPrefixes(directory, login.name);
-    if (recorded !== undefined) prefixesByName.set(givenName(login), recorded);
+    const recordedPrefixes = readEventPrefixes(directory, login.name);
+    if (recordedPrefixes !== undefined) prefixesByName.set(nameWithoutKind(login), recordedPrefixes);
   }
   if ([...prefixesByName.values()].every((prefixes) => prefixes === undefined)) return undefined;
   return (name) => (prefixesByName.has(name) ? prefixesByName.get(name) : []);
@@ -380,8 +384,9 @@ function prefixesOfLastRun(
 /**
  * Parses `--events`.
  *
- * @returns A function that gives the key prefixes whose events a name may receive. No prefix lies below
- *   another, because an account would get such an event twice.
+ * @returns A function that maps a user or account name to the key prefixes whose events it may receive. A
+ *   prefix that is covered by a shorter prefix is dropped, because an account would otherwise get those
+ *   events twice.
  */
 function parseEventsFlag(
   list: string | undefined,
@@ -423,7 +428,7 @@ export function permissionsFileText(users: Parameters<typeof formatBrokerUsers>[
  * @throws {CommandError} A name is invalid or given twice.
  */
 export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
-  const planned = KINDS.flatMap(({ flag, roles, hasMember }) => {
+  const logins = USER_KINDS.flatMap(({ flag, roles, hasMember }) => {
     const list = flags[flag];
     if (list === undefined) return [];
     return list.split(",").map((entry) => {
@@ -433,18 +438,19 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
         throw usageError(
           `--${flag} "${entry}" is not ${hasMember === true ? "a name, or NAME=ID with a hexadecimal id" : "a name"}.`,
         );
-      // The kind is part of the name, because a node and a gateway may both be called n1.
+      // The user name starts with the kind of process, because a raft-node and a gateway may both be called
+      // n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
       return id === "" ? login : { ...login, member: id === "*" ? id : hexId(parseHexId(id)) };
     });
   });
-  if (planned.length === 0)
+  if (logins.length === 0)
     throw usageError("No users are named. Give --nodes, --gateways, --fanouts and so on.");
-  const duplicate = planned.find(
-    ({ name }, index) => planned.findIndex((other) => other.name === name) < index,
+  const duplicate = logins.find(
+    ({ name }, index) => logins.findIndex((other) => other.name === name) < index,
   );
   if (duplicate !== undefined) throw usageError(`${duplicate.name} is named twice.`);
-  return planned;
+  return logins;
 }
 
 export function parseClusterFlag(text: string): ClusterName {

@@ -13,13 +13,14 @@ export const USERS_FILE = "jwt-permissions.json";
 /** The default of nats-server's `max_control_line`. */
 const CONTROL_LINE_BYTES = 4096;
 /**
- * The size of a login apart from the permissions: the other claims, two signatures and the client's settings.
+ * The size of a client's CONNECT line without the permissions: the JWT's other claims, two signatures and the
+ * client's settings.
  */
 const LOGIN_OVERHEAD_BYTES = 1536;
 
 /**
- * Returns the permissions for each user's JWT. No user gets a response permission. It would expire, and the
- * permissions for the inboxes already cover every response.
+ * Returns the permissions for each user's JWT. NATS's `allow_responses` isn't used: that permission expires,
+ * and the permissions for the inboxes already cover every response.
  */
 export function jwtUsers(
   cluster: ClusterName,
@@ -36,7 +37,7 @@ export function jwtUsers(
 /** Returns the `max_control_line` that the brokers need, because a client sends its JWT in one line. */
 export function controlLineBytes(users: JwtUsers): number {
   const sizes = Object.values(users).map((permissions) => {
-    // nsc is written in Go, whose JSON escapes this character.
+    // `nsc` is written in Go, whose JSON encoder writes `>` as a six-character escape.
     const json = JSON.stringify(permissions).replaceAll(">", String.raw`\u003e`);
     return Buffer.from(json).toString("base64url").length + LOGIN_OVERHEAD_BYTES;
   });
@@ -52,13 +53,13 @@ export function usersFile(users: JwtUsers): WrittenFile {
 }
 
 /**
- * Returns the script that creates the users. Their names in `nsc` begin with the cluster's, because clusters
- * may share an account.
+ * Returns a shell script that creates the users with `nsc`. Each user name starts with the cluster name,
+ * because several clusters may share a NATS account.
  */
 export function nscScript(cluster: ClusterName, account: string, users: JwtUsers): WrittenFile {
-  const calls = Object.entries(users).map(([name, { pub, sub }]) => {
-    const lists = { "--allow-pub": pub.allow, "--allow-sub": sub.allow, "--deny-sub": sub.deny };
-    const flags = Object.entries(lists).flatMap(([flag, subjects]) =>
+  const userCommands = Object.entries(users).map(([name, { pub, sub }]) => {
+    const subjectsByFlag = { "--allow-pub": pub.allow, "--allow-sub": sub.allow, "--deny-sub": sub.deny };
+    const flags = Object.entries(subjectsByFlag).flatMap(([flag, subjects]) =>
       subjects.map((subject) => `${flag} ${shellQuote(csvField(subject))}`),
     );
     return [`user ${name}`, ...flags].join(" \\\n  ");
@@ -66,7 +67,7 @@ export function nscScript(cluster: ClusterName, account: string, users: JwtUsers
   const lineBytes = controlLineBytes(users);
   const advice =
     lineBytes > CONTROL_LINE_BYTES ? `. Set max_control_line: ${lineBytes} or more on every broker` : "";
-  const user = `--account ${account} --name "${cluster}-$name"`;
+  const userFlags = `--account ${account} --name "${cluster}-$name"`;
   return {
     name: "nsc-users.sh",
     text: `#!/bin/sh
@@ -79,19 +80,19 @@ mkdir -p "$credentials"
 user() {
   name=$1
   shift
-  if nsc describe user ${user} > /dev/null 2>&1; then verb=edit; else verb=add; fi
-  nsc "$verb" user ${user} "$@"
-  nsc generate creds ${user} > "$credentials/$name.new"
+  if nsc describe user ${userFlags} > /dev/null 2>&1; then verb=edit; else verb=add; fi
+  nsc "$verb" user ${userFlags} "$@"
+  nsc generate creds ${userFlags} > "$credentials/$name.new"
   mv "$credentials/$name.new" "$credentials/$name.creds"
 }
 
-${calls.join("\n\n")}
+${userCommands.join("\n\n")}
 `,
     instruction: `run it with sh where nsc has the account ${account}; it writes the .creds files${advice}`,
   };
 }
 
-/** `nsc` reads the value of a flag as a line of CSV. */
+/** Quotes a value as a CSV field, because `nsc` parses the value of a flag as CSV. */
 function csvField(text: string): string {
   return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

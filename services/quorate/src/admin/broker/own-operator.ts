@@ -1,10 +1,10 @@
 /**
- * A NATS operator with one account, for new brokers that serve only this cluster. It saves a new user from
- * installing `nsc`.
+ * Creates a NATS operator with one account, for new brokers that serve only this cluster. The administrator
+ * then doesn't need to install `nsc`.
  *
- * A JWT must stop working when its user is removed or gets other permissions. A list of revocations would
- * have to remember every earlier JWT. Instead, each JWT has a signing key of its own, which is then
- * discarded, and the account trusts only the keys of the current JWTs.
+ * A JWT must stop working when its user is removed or gets other permissions. A revocation list would have to
+ * remember every earlier JWT. Instead, each JWT is signed with its own signing key, which is then discarded.
+ * The account trusts only the signing keys of the current JWTs.
  */
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -44,54 +44,54 @@ export function signUsers(
 ): WrittenFile {
   const credsPath = (name: string): string => join(outDir, "credentials", `${name}.creds`);
   const keyPathOf = (name: string): string => join(outDir, KEYS_DIRECTORY, `${name}.nkey`);
-  const earlierAccount = readSeed(keyPathOf("account"));
-  const earlierClaims = new Map(
-    Object.keys(users).map((name) => [name, readOwnClaims(credsPath(name), earlierAccount)]),
+  const existingAccountSeed = readSeed(keyPathOf("account"));
+  const existingClaimsByUser = new Map(
+    Object.keys(users).map((name) => [name, readOwnClaims(credsPath(name), existingAccountSeed)]),
   );
-  const operator = keepOrWriteSeed(keyPathOf("operator"), "Operator");
-  const account = publicKeyOfSeed(keepOrWriteSeed(keyPathOf("account"), "Account"));
-  const system = publicKeyOfSeed(keepOrWriteSeed(keyPathOf("system-account"), "Account"));
-  const iat = Math.floor(Date.now() / 1000);
+  const operatorSeed = readOrCreateSeed(keyPathOf("operator"), "Operator");
+  const accountPublicKey = publicKeyOfSeed(readOrCreateSeed(keyPathOf("account"), "Account"));
+  const systemAccountPublicKey = publicKeyOfSeed(readOrCreateSeed(keyPathOf("system-account"), "Account"));
+  const issuedAt = Math.floor(Date.now() / 1000);
 
-  const signers = Object.entries(users).map(([name, permissions]) => {
-    const nats = {
+  const signingPublicKeys = Object.entries(users).map(([name, permissions]) => {
+    const natsClaims = {
       type: "user",
       version: JWT_VERSION,
-      issuer_account: account,
+      issuer_account: accountPublicKey,
       ...permissions,
       ...UNLIMITED,
     };
-    const claims = earlierClaims.get(name);
-    if (claims !== undefined && isDeepStrictEqual(claims.nats, nats)) return claims.iss;
-    const signer = newNkeySeed("Account");
-    const seed = newNkeySeed("User");
-    const jwt = signNatsJwt(signer, { name, sub: publicKeyOfSeed(seed), iat, nats });
-    replaceFile(credsPath(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", seed));
+    const claims = existingClaimsByUser.get(name);
+    if (claims !== undefined && isDeepStrictEqual(claims.nats, natsClaims)) return claims.iss;
+    const signingSeed = newNkeySeed("Account");
+    const userSeed = newNkeySeed("User");
+    const jwt = signNatsJwt(signingSeed, { name, sub: publicKeyOfSeed(userSeed), iat: issuedAt, nats: natsClaims });
+    replaceFile(credsPath(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", userSeed));
     if (claims !== undefined)
       warn(`New JWT for ${name}. Copy ${credsPath(name)} to its process before you reload the brokers.`);
-    return publicKeyOfSeed(signer);
+    return publicKeyOfSeed(signingSeed);
   });
 
-  const accountLine = (name: string, sub: string, signingKeys: readonly string[]): string => {
-    const nats = { type: "account", version: JWT_VERSION, limits: ACCOUNT_LIMITS, signing_keys: signingKeys };
-    return `${sub}: "${signNatsJwt(operator, { name, sub, iat, nats })}"`;
+  const accountLine = (name: string, publicKey: string, signingKeys: readonly string[]): string => {
+    const natsClaims = { type: "account", version: JWT_VERSION, limits: ACCOUNT_LIMITS, signing_keys: signingKeys };
+    return `${publicKey}: "${signNatsJwt(operatorSeed, { name, sub: publicKey, iat: issuedAt, nats: natsClaims })}"`;
   };
   // This JWT has no timestamp, so that it is the same in every run. A broker refuses a reload in which the
   // operator has changed.
-  const operatorJwt = signNatsJwt(operator, {
+  const operatorJwt = signNatsJwt(operatorSeed, {
     name: "quorate",
-    sub: publicKeyOfSeed(operator),
-    nats: { type: "operator", version: JWT_VERSION, system_account: system },
+    sub: publicKeyOfSeed(operatorSeed),
+    nats: { type: "operator", version: JWT_VERSION, system_account: systemAccountPublicKey },
   });
   return {
     name: "operator.conf",
     text: `# The operator and its accounts. Written by \`quorate broker-config\`: to change it, run that again. It has no secrets.
 operator: "${operatorJwt}"
-system_account: ${system}
+system_account: ${systemAccountPublicKey}
 resolver: MEMORY
 resolver_preload {
-  ${accountLine("SYS", system, [])}
-  ${accountLine(accountName, account, signers)}
+  ${accountLine("SYS", systemAccountPublicKey, [])}
+  ${accountLine(accountName, accountPublicKey, signingPublicKeys)}
 }
 # A client sends its JWT, with all its permissions, in one line.
 max_control_line: ${controlLineBytes(users)}
@@ -103,8 +103,8 @@ authorization { timeout: 10 }
 }
 
 /**
- * Reads the claims of an existing `.creds` file. Refuses a file that another account has signed, because
- * replacing it would destroy its secret.
+ * Reads the JWT claims of an existing `.creds` file. Throws if another account has signed the JWT, because
+ * overwriting the file would destroy a secret that this command can't recreate.
  */
 function readOwnClaims(path: string, accountSeed: string | undefined): UserClaims | undefined {
   if (!existsSync(path)) return undefined;
@@ -136,7 +136,7 @@ function readSeed(path: string): string | undefined {
   return seed;
 }
 
-function keepOrWriteSeed(path: string, kind: NkeyKind): string {
+function readOrCreateSeed(path: string, kind: NkeyKind): string {
   const existing = readSeed(path);
   if (existing !== undefined) return existing;
   const seed = newNkeySeed(kind);

@@ -9,24 +9,24 @@ import { USERS_FILE, type JwtUsers } from "./operator-files";
 export type Rights = ReadonlyMap<string, readonly string[]>;
 
 const ANONYMOUS = "connections without credentials";
-const SHOWN_MAX = 3;
+const SHOWN_RIGHTS_MAX = 3;
 
 /**
- * Reads the rights from the files of the last run.
+ * Reads the broker permissions from the files that the last run of `quorate broker-config` wrote.
  *
  * @param ownAccount The cluster's account.
  * @returns `undefined` if there are no such files.
  */
 export function readWrittenRights(outDir: string, ownAccount: string | undefined): Rights | undefined {
-  const [newest] = [USERS_FILE, "permissions.conf", "streams.txt"]
+  const [newestFile] = [USERS_FILE, "permissions.conf", "streams.txt"]
     .map((name) => join(outDir, name))
     .filter((path) => existsSync(path))
     .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
-  if (newest === undefined) return undefined;
+  if (newestFile === undefined) return undefined;
   const readRights = (path: string): Rights => parseRights(readSmallFile(path).toString(), ownAccount);
-  if (!newest.endsWith(USERS_FILE)) return readRights(newest);
-  const streams = join(outDir, "streams.txt");
-  return new Map([...readJwtRights(newest), ...(existsSync(streams) ? readRights(streams) : [])]);
+  if (!newestFile.endsWith(USERS_FILE)) return readRights(newestFile);
+  const streamsPath = join(outDir, "streams.txt");
+  return new Map([...readJwtRights(newestFile), ...(existsSync(streamsPath) ? readRights(streamsPath) : [])]);
 }
 
 function readJwtRights(path: string): Rights {
@@ -64,18 +64,18 @@ function parseRights(text: string, ownAccount: string | undefined): Rights {
 }
 
 /**
- * Returns the key prefixes whose events each application and account may receive, by its name in `--events`.
- * `undefined` means all events.
+ * Returns the key prefixes whose events each application and account may receive. The map's keys are the
+ * names that `--events` uses. A value of `undefined` means all events.
  */
 export function eventPrefixesByName(rights: Rights | undefined): Map<string, string[] | undefined> {
   const prefixesByName = new Map<string, string[] | undefined>();
-  for (const [principal, granted] of rights ?? []) {
+  for (const [principal, grantedRights] of rights ?? []) {
     const name = principal === ANONYMOUS ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
     if (name === undefined) continue;
-    const events = granted.flatMap(
+    const eventSubjects = grantedRights.flatMap(
       (right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? [],
     );
-    prefixesByName.set(name, events.includes(">") ? undefined : events.map(toKeyPrefix));
+    prefixesByName.set(name, eventSubjects.includes(">") ? undefined : eventSubjects.map(toKeyPrefix));
   }
   return prefixesByName;
 }
@@ -91,8 +91,8 @@ function toKeyPrefix(tokens: string): string {
 }
 
 /**
- * Returns the users whose secret is new. A user's inbox is named after its login, so that part of the
- * subjects changes.
+ * Returns the users whose secret has changed between two runs. A user's inbox subject is derived from the
+ * login, so a changed inbox reveals a new secret.
  */
 export function replacedSecrets(
   before: Rights,
@@ -100,9 +100,9 @@ export function replacedSecrets(
 ): { principal: string; from: string; to: string }[] {
   return [...after].flatMap(([principal, rights]) => {
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
-    const from = findInbox(before.get(principal) ?? []);
-    const to = findInbox(rights);
-    return from === undefined || to === undefined || from === to ? [] : [{ principal, from, to }];
+    const oldInbox = findInbox(before.get(principal) ?? []);
+    const newInbox = findInbox(rights);
+    return oldInbox === undefined || newInbox === undefined || oldInbox === newInbox ? [] : [{ principal, from: oldInbox, to: newInbox }];
   });
 }
 
@@ -112,17 +112,17 @@ function findInbox(rights: readonly string[]): string | undefined {
 
 /** Returns a line for each user and account that may do more than before. */
 export function describeWidenedRights(before: Rights, after: Rights): string[] {
-  const replaced = replacedSecrets(before, after);
-  const renamed = (right: string): string =>
-    replaced.reduce((text, { from, to }) => text.replace(from, to), right);
+  const inboxChanges = replacedSecrets(before, after);
+  const withNewInboxes = (right: string): string =>
+    inboxChanges.reduce((text, { from, to }) => text.replace(from, to), right);
   return [...after].flatMap(([principal, rights]) => {
-    const earlier = before.get(principal)?.map(renamed);
-    if (earlier === undefined) return [`Newly admitted: ${principal}.`];
-    const added = rights.filter((right) => !earlier.some((old) => covers(old, right)));
-    const omittedText = added.length > SHOWN_MAX ? `, and ${added.length - SHOWN_MAX} more` : "";
-    return added.length === 0
+    const previousRights = before.get(principal)?.map(withNewInboxes);
+    if (previousRights === undefined) return [`Newly admitted: ${principal}.`];
+    const addedRights = rights.filter((right) => !previousRights.some((old) => coversRight(old, right)));
+    const omittedText = addedRights.length > SHOWN_RIGHTS_MAX ? `, and ${addedRights.length - SHOWN_RIGHTS_MAX} more` : "";
+    return addedRights.length === 0
       ? []
-      : [`Wider rights for ${principal}: ${added.slice(0, SHOWN_MAX).join(", ")}${omittedText}.`];
+      : [`Wider rights for ${principal}: ${addedRights.slice(0, SHOWN_RIGHTS_MAX).join(", ")}${omittedText}.`];
   });
 }
 
@@ -136,12 +136,12 @@ export function narrowedUsers(before: Rights, after: Rights): string[] {
   return [...before].flatMap(([principal, rights]) => {
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
     const remaining = after.get(principal) ?? [];
-    return rights.every((right) => remaining.some((current) => covers(current, right))) ? [] : [principal];
+    return rights.every((right) => remaining.some((current) => coversRight(current, right))) ? [] : [principal];
   });
 }
 
-function covers(old: string, right: string): boolean {
-  // subjectMatches treats a final > in the subject as one token, which a * would match. So such a right is
-  // covered only by another that ends with >.
-  return old === right || ((old.endsWith(">") || !right.endsWith(">")) && subjectMatches(old, right));
+function coversRight(grantedRight: string, right: string): boolean {
+  // `subjectMatches` treats a final `>` in the subject as one ordinary token, so a `*` would wrongly match
+  // it. Therefore a right that ends with `>` is covered only by another right that ends with `>`.
+  return grantedRight === right || ((grantedRight.endsWith(">") || !right.endsWith(">")) && subjectMatches(grantedRight, right));
 }

@@ -11,7 +11,7 @@ import {
 import { CommandError } from "../../terminal/command-error";
 
 const DAY_MS = 86_400_000;
-const PEM = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----\n/g;
+const PEM_CERTIFICATE_PATTERN = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----\n/g;
 /** The file mode of certificates, which everybody may read. */
 const WORLD_READABLE = 0o644;
 
@@ -49,7 +49,7 @@ export class CertificateAuthority {
       throw new CommandError(
         `${this.path}.crt has an old CA already. Finish that change first: quorate certs renew-ca --finish.`,
       );
-    const old = this.exists ? this.trusted : "";
+    const previousCertificates = this.exists ? this.trusted : "";
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
     const now = new Date();
     const { cert, key } = issueCertificate({
@@ -62,32 +62,32 @@ export class CertificateAuthority {
     });
     // The certificate is written first, so that the key on disk always has a matching certificate, even after
     // a crash.
-    replaceFile(`${this.path}.crt`, `${cert}${old}`, WORLD_READABLE);
+    replaceFile(`${this.path}.crt`, `${cert}${previousCertificates}`, WORLD_READABLE);
     replaceFile(`${this.path}.key`, key);
   }
 
   /** Trusts only the new CA from now on. */
   finishRotation(): void {
-    replaceFile(`${this.path}.crt`, this.#currentPair().cert, WORLD_READABLE);
+    replaceFile(`${this.path}.crt`, this.#readCurrentKeyAndCert().cert, WORLD_READABLE);
   }
 
   /** Returns whether the newest CA has signed this certificate. */
   hasSigned(cert: string): boolean {
     const certificate = new X509Certificate(cert);
-    const caCertificate = new X509Certificate(this.#currentPair().cert);
+    const caCertificate = new X509Certificate(this.#readCurrentKeyAndCert().cert);
     return certificate.checkIssued(caCertificate) && certificate.verify(caCertificate.publicKey);
   }
 
   issue(request: Omit<CertificateRequest, "validUntil">, days: number): CertificatePair {
-    return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#currentPair());
+    return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#readCurrentKeyAndCert());
   }
 
   /**
-   * Returns a certificate revocation list (CRL). No periodic update follows it, so it is valid as long as the
-   * CA.
+   * Returns a certificate revocation list (CRL). The list isn't reissued periodically, so it stays valid
+   * until the CA expires.
    */
   revoke(serials: readonly string[]): string {
-    const pair = this.#currentPair();
+    const pair = this.#readCurrentKeyAndCert();
     return issueRevocations(
       { serials, nextUpdate: new X509Certificate(pair.cert).validToDate.getTime() },
       pair,
@@ -95,10 +95,10 @@ export class CertificateAuthority {
   }
 
   #certificates(): readonly string[] {
-    return this.trusted.match(PEM) ?? [];
+    return this.trusted.match(PEM_CERTIFICATE_PATTERN) ?? [];
   }
 
-  #currentPair(): CertificatePair {
+  #readCurrentKeyAndCert(): CertificatePair {
     const key = readSmallFile(`${this.path}.key`).toString();
     const cert = this.#certificates().find((pem) =>
       new X509Certificate(pem).checkPrivateKey(createPrivateKey(key)),

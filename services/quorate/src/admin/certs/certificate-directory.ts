@@ -7,18 +7,27 @@ import { readRevocations, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";
 
-/** The owner of certificates: a member with its hosts, or a client, whose name is also its user name. */
+/**
+ * Whom a certificate is issued to: a member with its host names, or a client. A client's name is also its
+ * etcd user name.
+ */
 export type CertificateOwner =
   | { readonly kind: "members"; readonly name: string; readonly hosts: readonly string[] }
   | { readonly kind: "clients"; readonly name: string };
 
-/** Programs on the member's own machine connect to these. */
+/**
+ * The hosts that are added to every server certificate, for programs that connect from the member's own
+ * machine.
+ */
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 const WORLD_READABLE = 0o644;
-/** The file that is written last. An owner's directory without it is incomplete. */
+/**
+ * The file that is written last into a member's or client's certificate directory. A directory without this
+ * file is incomplete.
+ */
 const LAST_WRITTEN_FILE = "ca.crt";
 
-/** A certificate in the directory of its owner: `NAME.crt` and `NAME.key`. */
+/** A certificate of a member or client, stored as `NAME.crt` and `NAME.key` in that owner's directory. */
 interface LeafCertificate {
   readonly name: "server" | "peer" | "client";
   readonly authority: CertificateAuthority;
@@ -26,32 +35,36 @@ interface LeafCertificate {
 }
 
 /**
- * The files of `quorate certs`. Each owner has a directory with everything that it needs and nothing else.
- * Clients and members have different CAs: whoever has a certificate of the members' CA can act as a member.
+ * Manages the files of `quorate certs`. Each member and each client has a directory with exactly the files
+ * that it needs. Clients and members have different CAs, because anyone with a certificate from the members'
+ * CA can act as a member.
  */
 export class CertificateDirectory {
-  readonly #clients: CertificateAuthority;
-  readonly #members: CertificateAuthority;
+  readonly #clientCa: CertificateAuthority;
+  readonly #peerCa: CertificateAuthority;
 
   constructor(private readonly path: string) {
-    this.#clients = new CertificateAuthority(join(path, "authorities", "ca"), "quorate clients");
-    this.#members = new CertificateAuthority(join(path, "authorities", "peer-ca"), "quorate members");
+    this.#clientCa = new CertificateAuthority(join(path, "authorities", "ca"), "quorate clients");
+    this.#peerCa = new CertificateAuthority(join(path, "authorities", "peer-ca"), "quorate members");
   }
 
-  /** All owners, with the hosts in their certificates. */
+  /**
+   * All members and clients that have certificates. Each member comes with the hosts that its certificate
+   * names.
+   */
   get owners(): readonly CertificateOwner[] {
     return [
-      ...this.#namesOf("members").map((name) => ({
+      ...this.#listOwnerNames("members").map((name) => ({
         kind: "members" as const,
         name,
         hosts: hostsOf(this.#peerCertificateOf(name)),
       })),
-      ...this.#namesOf("clients").map((name) => ({ kind: "clients" as const, name })),
+      ...this.#listOwnerNames("clients").map((name) => ({ kind: "clients" as const, name })),
     ];
   }
 
   get hasAuthorities(): boolean {
-    return this.#clients.exists && this.#members.exists;
+    return this.#clientCa.exists && this.#peerCa.exists;
   }
 
   /**
@@ -72,10 +85,10 @@ export class CertificateDirectory {
    * @returns Whether any was created.
    */
   createAuthorities(days: number): boolean {
-    const missing = [this.#clients, this.#members].filter(({ exists }) => !exists);
-    for (const authority of missing) authority.createOrRotate(days);
-    if (missing.includes(this.#clients)) this.#writeRevoked([]);
-    return missing.length > 0;
+    const missingAuthorities = [this.#clientCa, this.#peerCa].filter(({ exists }) => !exists);
+    for (const authority of missingAuthorities) authority.createOrRotate(days);
+    if (missingAuthorities.includes(this.#clientCa)) this.#writeCrl([]);
+    return missingAuthorities.length > 0;
   }
 
   directoryOf({ kind, name }: Pick<CertificateOwner, "kind" | "name">): string {
@@ -96,23 +109,26 @@ export class CertificateDirectory {
     );
   }
 
-  /** Issues new keys and certificates for an owner, and replaces those that it has. */
+  /** Issues new keys and certificates for a member or client, and replaces any existing ones. */
   issue(owner: CertificateOwner, days: number): void {
     const directory = this.directoryOf(owner);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    for (const { name, authority, request } of this.#leavesOf(owner)) {
+    for (const { name, authority, request } of this.#leafCertificatesFor(owner)) {
       const { cert, key } = authority.issue(request, days);
       if (owner.kind === "clients") this.#recordClientSerial(owner.name, cert);
-      // A running member reloads the key and the certificate only once they match.
+      // Two separate writes are safe: a running member reloads the key and the certificate only once they
+      // match.
       replaceFile(join(directory, `${name}.key`), key);
       replaceFile(join(directory, `${name}.crt`), cert, WORLD_READABLE);
     }
     this.#writeTrustFiles(owner);
   }
 
-  /** Starts the rotation of both CAs. From now on, all owners trust the old and the new ones. */
+  /**
+   * Starts the rotation of both CAs. From now on, all members and clients trust both the old and the new CAs.
+   */
   beginCaRotation(days: number): void {
-    for (const authority of [this.#clients, this.#members]) authority.createOrRotate(days);
+    for (const authority of [this.#clientCa, this.#peerCa]) authority.createOrRotate(days);
     this.#writeAllTrustFiles();
   }
 
@@ -122,35 +138,35 @@ export class CertificateDirectory {
    * @throws {CommandError} No rotation has begun, or an owner still has a certificate of an old CA.
    */
   finishCaRotation(): void {
-    if (!this.#clients.isRotating && !this.#members.isRotating)
+    if (!this.#clientCa.isRotating && !this.#peerCa.isRotating)
       throw new CommandError("No CA is being replaced. Begin with quorate certs renew-ca.");
     for (const owner of this.owners)
-      for (const { name, authority } of this.#leavesOf(owner)) {
+      for (const { name, authority } of this.#leafCertificatesFor(owner)) {
         const path = join(this.directoryOf(owner), `${name}.crt`);
         if (authority.hasSigned(readSmallFile(path).toString())) continue;
         throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
       }
-    for (const authority of [this.#clients, this.#members]) authority.finishRotation();
+    for (const authority of [this.#clientCa, this.#peerCa]) authority.finishRotation();
     this.#writeAllTrustFiles();
   }
 
   /**
-   * Revokes all certificates that were ever issued to a client. Its directory is removed, so that it isn't
-   * renewed with the others.
+   * Revokes all certificates that were ever issued to a client. The client's directory is removed, so that
+   * `quorate certs renew` doesn't issue the client a new certificate.
    */
   revoke(client: string): void {
-    const issued = readSmallFile(this.#issuedPath)
+    const issuedSerials = readSmallFile(this.#issuedSerialsPath)
       .toString()
       .split("\n")
       .map((line) => line.split(" "))
       .flatMap(([serial = "", name]) => (name === client ? [serial] : []));
-    const revoked = readRevocations(readSmallFile(this.#revokedPath)).serials;
-    this.#writeRevoked([...new Set([...revoked, ...issued])]);
+    const revokedSerials = readRevocations(readSmallFile(this.#crlPath)).serials;
+    this.#writeCrl([...new Set([...revokedSerials, ...issuedSerials])]);
     rmSync(this.directoryOf({ kind: "clients", name: client }), { recursive: true });
     this.#writeAllTrustFiles();
   }
 
-  #namesOf(kind: CertificateOwner["kind"]): string[] {
+  #listOwnerNames(kind: CertificateOwner["kind"]): string[] {
     const directory = join(this.path, kind);
     if (!existsSync(directory)) return [];
     return readdirSync(directory)
@@ -162,55 +178,58 @@ export class CertificateDirectory {
     return new X509Certificate(readSmallFile(join(this.path, "members", member, "peer.crt")));
   }
 
-  #leavesOf(owner: CertificateOwner): readonly LeafCertificate[] {
+  #leafCertificatesFor(owner: CertificateOwner): readonly LeafCertificate[] {
     const commonName = owner.name;
     if (owner.kind === "clients")
       return [
-        { name: "client", authority: this.#clients, request: { commonName, hosts: [], uses: "client" } },
+        { name: "client", authority: this.#clientCa, request: { commonName, hosts: [], uses: "client" } },
       ];
     const { hosts } = owner;
     return [
       {
         name: "server",
-        authority: this.#clients,
+        authority: this.#clientCa,
         request: { commonName, hosts: [...hosts, ...LOCAL_HOSTS], uses: "server" },
       },
-      { name: "peer", authority: this.#members, request: { commonName, hosts, uses: "both" } },
+      { name: "peer", authority: this.#peerCa, request: { commonName, hosts, uses: "both" } },
     ];
   }
 
-  /** Gives an owner the CAs to trust and, for a member, the list of revoked certificates. */
+  /**
+   * Writes the trusted CA certificates into a member's or client's directory. A member also gets the
+   * revocation list.
+   */
   #writeTrustFiles(owner: CertificateOwner): void {
     const directory = this.directoryOf(owner);
     if (owner.kind === "members") {
-      replaceFile(join(directory, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);
+      replaceFile(join(directory, "peer-ca.crt"), this.#peerCa.trusted, WORLD_READABLE);
       replaceFile(
         join(directory, "revoked.crl"),
-        readSmallFile(this.#revokedPath).toString(),
+        readSmallFile(this.#crlPath).toString(),
         WORLD_READABLE,
       );
     }
-    replaceFile(join(directory, LAST_WRITTEN_FILE), this.#clients.trusted, WORLD_READABLE);
+    replaceFile(join(directory, LAST_WRITTEN_FILE), this.#clientCa.trusted, WORLD_READABLE);
   }
 
   #writeAllTrustFiles(): void {
     for (const owner of this.owners) this.#writeTrustFiles(owner);
   }
 
-  get #issuedPath(): string {
+  get #issuedSerialsPath(): string {
     return join(this.path, "authorities", "issued");
   }
 
-  get #revokedPath(): string {
+  get #crlPath(): string {
     return join(this.path, "authorities", "revoked.crl");
   }
 
   #recordClientSerial(name: string, cert: string): void {
-    appendFileSync(this.#issuedPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, { mode: 0o600 });
+    appendFileSync(this.#issuedSerialsPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, { mode: 0o600 });
   }
 
-  #writeRevoked(serials: readonly string[]): void {
-    replaceFile(this.#revokedPath, this.#clients.revoke(serials), WORLD_READABLE);
+  #writeCrl(serials: readonly string[]): void {
+    replaceFile(this.#crlPath, this.#clientCa.revoke(serials), WORLD_READABLE);
   }
 }
 

@@ -20,19 +20,19 @@ interface CreateFlags extends DirectoryFlags {
 
 export const DEFAULT_CERTIFICATE_DAYS = "365";
 export const DEFAULT_CA_DAYS = "3650";
-const DAYS_ALLOWED = { min: 1, max: 36_500 };
-const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
-const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
+const VALIDITY_DAYS_RANGE = { min: 1, max: 36_500 };
+const OWNER_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
+const HOST_PATTERN = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
 const INIT_CLUSTER_HINT =
   "If quorate init made the cluster, run it again, and then each machine's install.sh.";
-const PURPOSE =
+const CA_KEYS_NOTICE =
   "For development and small clusters: the keys of the CAs are in DIR/authorities, without a password. Keep them off the members.";
 
 /** `quorate certs`: makes CAs, and certificates for members and clients. */
 export function certsCommand(): Command {
   return new Command("certs")
     .description("make and renew certificates for a development or small cluster")
-    .addHelpText("after", `\n${PURPOSE}`)
+    .addHelpText("after", `\n${CA_KEYS_NOTICE}`)
     .addCommand(createCommand())
     .addCommand(renewCommand())
     .addCommand(renewAuthorityCommand())
@@ -52,12 +52,12 @@ function createCommand(): Command {
     .option("--days <days>", "how long new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", DEFAULT_CA_DAYS)
     .action((flags: CreateFlags) => {
-      const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
-      const caDays = wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED);
+      const days = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
+      const caDays = wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE);
       const owners = plannedOwners(flags);
       const directory = new CertificateDirectory(flags.dir);
       for (const owner of owners) checkHosts(owner, directory);
-      if (directory.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${PURPOSE}`);
+      if (directory.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${CA_KEYS_NOTICE}`);
       for (const owner of owners) {
         const alreadyExists = directory.has(owner);
         if (!alreadyExists) directory.issue(owner, days);
@@ -75,9 +75,9 @@ function renewCommand(): Command {
     .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .action((names: readonly string[], flags: DirectoryFlags & { readonly days: string }) => {
-      const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
+      const days = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
       const directory = openExistingDirectory(flags);
-      for (const name of names) ownerNamed(name, directory.owners);
+      for (const name of names) requireOwnersNamed(name, directory.owners);
       for (const owner of directory.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
         directory.issue(owner, days);
         print(`${directory.directoryOf(owner)}: renewed`);
@@ -101,7 +101,7 @@ function renewAuthorityCommand(): Command {
         directory.finishCaRotation();
         return print("Only the new CAs are trusted. Copy the directories to their machines.");
       }
-      directory.beginCaRotation(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
+      directory.beginCaRotation(wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE));
       print(
         "Old and new CAs are trusted. Copy the directories to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
@@ -116,7 +116,7 @@ function revokeCommand(): Command {
     .action((names: readonly string[], flags: DirectoryFlags) => {
       const directory = openExistingDirectory(flags);
       for (const name of names)
-        if (ownerNamed(name, directory.owners).every(({ kind }) => kind === "members"))
+        if (requireOwnersNamed(name, directory.owners).every(({ kind }) => kind === "members"))
           throw new CommandError(
             `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
           );
@@ -140,7 +140,7 @@ function openExistingDirectory({ dir }: DirectoryFlags): CertificateDirectory {
  *
  * @throws {CommandError} There is neither.
  */
-function ownerNamed(name: string, owners: readonly CertificateOwner[]): readonly CertificateOwner[] {
+function requireOwnersNamed(name: string, owners: readonly CertificateOwner[]): readonly CertificateOwner[] {
   const matches = owners.filter((owner) => owner.name === name);
   if (matches.length > 0) return matches;
   throw usageError(`No member and no client is called ${name}.`);
@@ -153,21 +153,21 @@ function ownerNamed(name: string, owners: readonly CertificateOwner[]): readonly
  */
 export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): readonly CertificateOwner[] {
   const members = flags.member.map((entry) => {
-    const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
-    const hosts = list.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
-    if (!NAME.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST.test(host)))
+    const [, name = "", hostList = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
+    const hosts = hostList.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
+    if (!OWNER_NAME_PATTERN.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST_PATTERN.test(host)))
       throw usageError(`--member "${entry}" is not NAME=HOST,HOST with host names or IP addresses.`);
     return { kind: "members" as const, name, hosts };
   });
   const clients = (flags.clients?.split(",") ?? []).map((name) => {
-    if (!NAME.test(name))
+    if (!OWNER_NAME_PATTERN.test(name))
       throw usageError(`--clients "${name}" is not a name of letters, digits, _ . @ and -.`);
     return { kind: "clients" as const, name };
   });
   const owners = [...members, ...clients];
   if (owners.length === 0) throw usageError("Nobody is named. Give --member or --clients.");
-  const keys = owners.map(({ kind, name }) => `${kind}/${name}`);
-  const duplicate = keys.find((key, index) => keys.indexOf(key) < index);
+  const ownerIds = owners.map(({ kind, name }) => `${kind}/${name}`);
+  const duplicate = ownerIds.find((key, index) => ownerIds.indexOf(key) < index);
   if (duplicate !== undefined) throw usageError(`${duplicate} is named twice.`);
   return owners;
 }
@@ -189,7 +189,9 @@ function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** The options of a member that use the files in its directory. */
+/**
+ * The TLS flags of a member, each with the name of the matching file in the member's certificate directory.
+ */
 export const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--cert-file", "server.crt"],
   ["--key-file", "server.key"],
@@ -206,9 +208,9 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
 ];
 
 /**
- * Returns the command line that uses an owner's certificates.
+ * Returns an example command line with the TLS flags for a member's or client's certificates.
  *
- * @param directory The owner's directory.
+ * @param directory The directory with these certificates.
  */
 function optionsText({ kind, name }: Pick<CertificateOwner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";

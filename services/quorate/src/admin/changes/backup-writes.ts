@@ -1,9 +1,10 @@
 /**
- * Reads past writes from the backups.
+ * The options for reading past writes from the backups.
  *
- * The restore planner chooses the chain of backups that leads to the last requested revision. That chain has
- * all writes since the compaction before its full backup. For earlier revisions, the planner is called again.
- * If it refuses a revision, there is a gap back to the nearest earlier state that it offers.
+ * The restore planner chooses the backup chain (a full backup and its incremental backups) that reaches the
+ * last requested revision. That chain has all writes after the compact revision of its full backup. For
+ * earlier revisions, the planner is called again. If the planner can't restore a revision, the writes back to
+ * the nearest restorable revision are reported as a gap.
  */
 import { tmpdir } from "node:os";
 import {
@@ -41,8 +42,8 @@ export interface BackupReadOptions {
 }
 
 /**
- * Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read
- * separately. With `gapReason`, the later part is a gap.
+ * Where to split a range of revisions that no single backup chain covers. The two parts are read separately.
+ * If `gapReason` is set, the later part is in no backup, and is reported as a gap.
  */
 interface SpanSplit {
   readonly after: number;
@@ -54,7 +55,8 @@ const RESTORED_GAP_REASON =
   "The cluster was restored or recovered here, and has given up or skipped revisions";
 
 /**
- * Yields the writes and gaps of a span of revisions from the backups, oldest first.
+ * Reads the writes in a range of revisions from the backups, and yields them oldest first. Yields a gap for
+ * revisions that no backup has.
  *
  * @throws {CommandError} The backups can't be opened, or are not this cluster's.
  */
@@ -65,7 +67,7 @@ export async function* backupWrites(
   const { until } = span;
   if (span.after >= until) return;
   let split: SpanSplit | undefined;
-  let past: readonly OwnPast[] = [];
+  let ownPastHistories: readonly OwnPast[] = [];
   try {
     const { choice, selection, client } = options;
     const pointChoice = { ...choice, toRevision: `${until}` };
@@ -73,11 +75,11 @@ export async function* backupWrites(
       pointChoice,
       selection.range,
       client,
-      (histories) => (past = histories),
+      (histories) => (ownPastHistories = histories),
     );
     split = yield* readFromOneChain(ownBackup, span, options);
   } catch (error) {
-    split = splitOfRefusal(error, span, past);
+    split = splitAtRestorableRevision(error, span, ownPastHistories);
   }
   if (split === undefined) return;
   const splitRevision = Math.max(split.after, split.splitRevision);
@@ -87,8 +89,8 @@ export async function* backupWrites(
 }
 
 /**
- * Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and
- * returns where to split the span.
+ * Yields the writes in the revision range if one backup chain covers the whole range. Otherwise yields
+ * nothing, and returns where to split the range.
  */
 async function* readFromOneChain(
   ownBackup: OwnBackup,
@@ -97,28 +99,28 @@ async function* readFromOneChain(
 ): AsyncGenerator<PastItem, SpanSplit | undefined> {
   const { choice, selection, since } = options;
   const { until } = span;
-  const { opened } = ownBackup;
-  const sincePoint = since === undefined ? undefined : timelineOf(opened.history.backups).at(since);
+  const { opened: restorePoint } = ownBackup;
+  const sincePoint = since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
   const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
-  const fork = ownBackup.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
-  if (fork < until && choice.history === undefined)
-    return { after, splitRevision: fork, gapReason: RESTORED_GAP_REASON };
-  const chain = historyStart(opened.point) < until ? opened.point : earlierChain(opened, until);
+  const forkRevision = ownBackup.past.find(({ history }) => history === restorePoint.history)?.revision ?? Infinity;
+  if (forkRevision < until && choice.history === undefined)
+    return { after, splitRevision: forkRevision, gapReason: RESTORED_GAP_REASON };
+  const chain = historyStartRevision(restorePoint.point) < until ? restorePoint.point : earlierChain(restorePoint, until);
   if (chain === undefined)
     return { after, splitRevision: until - 1, gapReason: "No backup has the state before this revision" };
-  if (historyStart(chain) > after) return { after, splitRevision: historyStart(chain) };
-  const replayed = await replay(opened, chain);
-  await using history = replayed.history;
+  if (historyStartRevision(chain) > after) return { after, splitRevision: historyStartRevision(chain) };
+  const replayedChain = await replay(restorePoint, chain);
+  await using history = replayedChain.history;
   ownBackup.check(history.lookUp);
   // If a backup is corrupt, the replay may have used other backups, which start later.
-  const start = Math.max(after, replayed.start);
+  const start = Math.max(after, replayedChain.start);
   if (start > after) yield { kind: "gap", gap: { after, until: start, reason: "A backup is corrupt" } };
-  const timeline = await exactTimeline(opened, { after, until });
-  for (const { reachedRevision: reached, events } of history.events(start, (key) =>
+  const timeline = await exactTimeline(restorePoint, { after, until });
+  for (const { reachedRevision, events } of history.events(start, (key) =>
     isSelected(key, selection),
   )) {
-    options.onProgress(reached);
+    options.onProgress(reachedRevision);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
       keyBytes: kv.key,
@@ -134,23 +136,24 @@ async function* readFromOneChain(
 }
 
 /**
- * Returns the revision after which a chain has every write. Its full backup includes the history that wasn't
- * compacted yet.
+ * Returns the revision after which a backup chain has every write. This is the compact revision of the
+ * chain's full backup, which includes all history that wasn't compacted yet.
  */
-function historyStart({ chain }: BackupChain): number {
+function historyStartRevision({ chain }: BackupChain): number {
   return chain[0]!.compactRevision;
 }
 
 /**
- * Finds an older chain that leads to a revision. A full backup of a compacted revision has its state, but not
- * the write that produced it. The backups before it may have that write.
+ * Finds an older backup chain that reaches a revision. If that revision was already compacted when a full
+ * backup was made, the backup has the resulting state but not the write itself. Earlier backups may still
+ * have the write.
  */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
-  const others = history.backups.filter(
+  const candidateBackups = history.backups.filter(
     (backup) => backup.kind !== "full" || backup.compactRevision < revision,
   );
   try {
-    return chainTo(others, { revision });
+    return chainTo(candidateBackups, { revision });
   } catch (error) {
     if (error instanceof NoSuchBackupError) return undefined;
     throw error;
@@ -163,59 +166,61 @@ interface ReplayedChain {
   readonly start: number;
 }
 
-async function replay(opened: OpenRestorePoint, chain: BackupChain): Promise<ReplayedChain> {
-  using rows = new RowProgress(chain);
-  const open = async (point: BackupChain): Promise<ReplayedChain> => {
-    const backups = readChain(opened.repository, point);
+async function replay(restorePoint: OpenRestorePoint, chain: BackupChain): Promise<ReplayedChain> {
+  using rowProgress = new RowProgress(chain);
+  const replayChain = async (point: BackupChain): Promise<ReplayedChain> => {
+    const backups = readChain(restorePoint.repository, point);
     const request = {
       backups,
       revision: point.revision,
       scratchDirectory: tmpdir(),
-      progress: rows.progress,
+      progress: rowProgress.progress,
     };
-    return { history: await ScratchHistory.open(request), start: historyStart(point) };
+    return { history: await ScratchHistory.open(request), start: historyStartRevision(point) };
   };
-  return await (chain === opened.point ? opened.read(({ point }) => open(point)) : open(chain));
+  return await (chain === restorePoint.point ? restorePoint.read(({ point }) => replayChain(point)) : replayChain(chain));
 }
 
 /**
- * Returns a timeline with exact times for a span. A listing has only some of a large backup's timestamps, but
- * its manifest has one for each second.
+ * Returns a timeline with exact write times for a range of revisions. The backup listing keeps only some
+ * timestamps of a large backup, so this function reads the manifests, which have a timestamp for each second.
  */
 async function exactTimeline(
   { history, repository }: OpenRestorePoint,
   span: RevisionSpan,
 ): Promise<Timeline> {
   const manifests: Manifest[] = [];
-  for (const listed of history.backups) {
-    const isNeeded = listed.revision > span.after && listed.sinceRevision < span.until;
-    const isMerged = (listed.stream?.pieces ?? 1) > 1 || listed.marks.length > 1;
-    // The agent may have merged this backup in the meantime. Then the listed, less exact times are used.
-    manifests.push(isNeeded && isMerged ? await repository.find(listed).catch(() => listed) : listed);
+  for (const listedBackup of history.backups) {
+    const isNeeded = listedBackup.revision > span.after && listedBackup.sinceRevision < span.until;
+    const isMerged = (listedBackup.stream?.pieces ?? 1) > 1 || listedBackup.marks.length > 1;
+    // Reading the manifest fails if the agent has merged this backup away in the meantime. Then the less
+    // exact times from the listing are used.
+    manifests.push(isNeeded && isMerged ? await repository.find(listedBackup).catch(() => listedBackup) : listedBackup);
   }
   return new Timeline(manifests);
 }
 
 /**
- * Turns the restore planner's refusal of the span's last revision into a split with a gap.
+ * Handles the error that the last revision of the range can't be restored. Returns a split at the nearest
+ * earlier restorable revision; the revisions after the split are a gap.
  *
  * @throws The error itself, if it has any other cause.
  */
-function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: readonly OwnPast[]): SpanSplit {
-  const refusal = error instanceof CommandError ? error.cause : error;
-  const needsUser = refusal instanceof HistoryChoiceError || refusal instanceof NoReadableBackupError;
-  if (!(refusal instanceof NoSuchBackupError) || needsUser) throw explainedBackupError(error);
-  const offered =
-    refusal instanceof PointUnavailableError ? refusal.alternatives.map(({ point }) => point.revision) : [];
-  const lastBefore = (revisions: readonly number[]): number =>
+function splitAtRestorableRevision(error: unknown, { after, until }: RevisionSpan, ownPastHistories: readonly OwnPast[]): SpanSplit {
+  const plannerError = error instanceof CommandError ? error.cause : error;
+  const needsUserAction = plannerError instanceof HistoryChoiceError || plannerError instanceof NoReadableBackupError;
+  if (!(plannerError instanceof NoSuchBackupError) || needsUserAction) throw explainedBackupError(error);
+  const restorableRevisions =
+    plannerError instanceof PointUnavailableError ? plannerError.alternatives.map(({ point }) => point.revision) : [];
+  const highestBeforeSpanEnd = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
-  // The planner offers only the last revisions of backups, but the cluster may have been restored to a
-  // revision within one.
-  const fork = lastBefore(past.map(({ revision }) => revision));
-  const splitRevision = Math.max(fork, lastBefore(offered));
+  // The restore planner suggests only revisions at which a backup ends. But the cluster may have been
+  // restored to a revision in the middle of a backup, so that revision is considered too.
+  const forkRevision = highestBeforeSpanEnd(ownPastHistories.map(({ revision }) => revision));
+  const splitRevision = Math.max(forkRevision, highestBeforeSpanEnd(restorableRevisions));
   return {
     after,
     splitRevision,
-    gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message,
+    gapReason: splitRevision > 0 && splitRevision === forkRevision ? RESTORED_GAP_REASON : plannerError.message,
   };
 }

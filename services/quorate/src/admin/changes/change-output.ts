@@ -8,10 +8,13 @@ import type { ChangeReport, ShownChange } from "./change-report";
 import type { Gap } from "./past-item";
 import type { UndoAdvice } from "./undo-commands";
 
-/** A gap, with the time from its first revision to its last one, if that is known. */
+/**
+ * A range of revisions whose writes are unknown, with the period in which they were written, if that is
+ * known.
+ */
 export type TimedGap = Gap & { readonly time: RevisionTime | undefined };
 
-/** What the end of the output needs: the counts, and the suggested undo commands. */
+/** The input for the last lines of the output: the counts of changes, and the suggested undo commands. */
 export interface ChangesSummary {
   readonly report: ChangeReport;
   readonly undo: UndoAdvice;
@@ -25,18 +28,18 @@ export interface ChangeOutput {
   end(summary: ChangesSummary): Uint8Array;
 }
 
-/** A time that is less certain than this is printed with its margin of error. */
-const EXACT_TIME_MS = 3000;
+/** A write time whose uncertainty exceeds this is printed with its margin of error. */
+const TIME_UNCERTAINTY_THRESHOLD_MS = 3000;
 
 export class TextOutput implements ChangeOutput {
-  #day: string | undefined;
+  #lastPrintedDay: string | undefined;
 
   change({ time, revision, subject, action, writer, note, differences }: ShownChange): Uint8Array {
-    const [, day, clock, margin] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
-    const heading = day === undefined || day === this.#day ? [] : [`${day} (UTC)`];
-    this.#day = day ?? this.#day;
+    const [, day, timeOfDay, margin] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
+    const heading = day === undefined || day === this.#lastPrintedDay ? [] : [`${day} (UTC)`];
+    this.#lastPrintedDay = day ?? this.#lastPrintedDay;
     const columns = [
-      time && `${clock}${time.latest - time.earliest > EXACT_TIME_MS ? margin : ""}`,
+      time && `${timeOfDay}${time.latest - time.earliest > TIME_UNCERTAINTY_THRESHOLD_MS ? margin : ""}`,
       revision === undefined ? undefined : `rev ${revision}`,
       subject,
       writer === undefined ? action : `${action} by ${writer}`,
@@ -49,18 +52,18 @@ export class TextOutput implements ChangeOutput {
     ]);
   }
 
-  gap({ after, until, reason: why, time }: TimedGap): Uint8Array {
+  gap({ after, until, reason, time }: TimedGap): Uint8Array {
     const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
     const period =
       time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
-    return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${why.replace(/\.?$/, ".")}`]);
+    return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${reason.replace(/\.?$/, ".")}`]);
   }
 
   end({ report, undo: { commands }, isSnapshot }: ChangesSummary): Uint8Array {
-    const first = report.beginsWithCreation ? "the first of these that is no creation" : "the first of these";
-    const lead = isSnapshot ? "To go back to the snapshot:" : `To go back to before ${first}:`;
-    if (commands.length <= 1) return textLines(commands.map((command) => `${lead} ${command}`));
-    return textLines([lead, ...commands.map((command) => `  ${command}`)]);
+    const firstChangeText = report.beginsWithCreation ? "the first of these that is no creation" : "the first of these";
+    const introText = isSnapshot ? "To go back to the snapshot:" : `To go back to before ${firstChangeText}:`;
+    if (commands.length <= 1) return textLines(commands.map((command) => `${introText} ${command}`));
+    return textLines([introText, ...commands.map((command) => `  ${command}`)]);
   }
 }
 
@@ -78,13 +81,13 @@ export const JSON_OUTPUT: ChangeOutput = {
       ...differencesJson(change),
     });
   },
-  gap: ({ after, until, reason: why, time }) =>
+  gap: ({ after, until, reason, time }) =>
     jsonLine({
       type: "gap",
       first_revision: after + 1,
       last_revision: until,
       ...timeJson(time),
-      reason: why,
+      reason,
     }),
   end: ({ report: { counts, noise, noiseFields, gaps }, undo }) =>
     jsonLine({
@@ -106,13 +109,13 @@ export function closingHints({ report, undo }: ChangesSummary, hasEnd: boolean):
   const { counts, noise, noiseFields, hasHidden, gaps } = report;
   const noChangesText = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
   const hints = counts.created + counts.modified + counts.deleted === 0 ? [noChangesText] : [];
-  const leftOut = [
+  const omittedCountTexts = [
     countPhrase(noise.lease, "write", "of leases"),
     countPhrase(noise.event, "write", "of events"),
     countPhrase(noise.status, "write", "of only status or managedFields"),
     countPhrase(noiseFields, "field", "of status or bookkeeping in the changes shown"),
   ].flat();
-  if (leftOut.length > 0) hints.push(`Left out: ${leftOut.join(", ")}. --show-noise shows them.`);
+  if (omittedCountTexts.length > 0) hints.push(`Left out: ${omittedCountTexts.join(", ")}. --show-noise shows them.`);
   if (hasHidden) hints.push("The data of Secrets is hidden. --show-secrets shows it.");
   if (undo.commands.length === 0)
     return undo.isWider ? [...hints, "For a command that undoes them, give a namespace or a prefix."] : hints;

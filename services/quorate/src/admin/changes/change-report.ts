@@ -1,4 +1,4 @@
-/** Decides which writes are shown, and counts what is left out. */
+/** A change that `quorate changes` prints, with its key, revision and time. */
 import { copyBytes } from "@quorate/base";
 import type { RevisionTime } from "@quorate/inspection";
 import {
@@ -30,29 +30,31 @@ export interface UndoableKey {
   readonly revision: number | undefined;
 }
 
-/** Up to this many keys each get an undo command of their own. */
+/** If no more than this many keys have changed, a separate undo command is suggested for each key. */
 export const SINGLE_KEYS_MAX = 5;
 
 /**
- * Filters the writes for `quorate changes`, and counts what is shown and left out. Its memory doesn't grow
- * with the number of writes.
+ * Filters the writes for `quorate changes`, and counts the shown and the omitted ones. Memory use doesn't
+ * grow with the number of writes.
  */
 export class ChangeReport {
   readonly counts = { created: 0, modified: 0, deleted: 0 };
-  /** How many changes were left out entirely, by kind of noise. */
+  /** How many routine Kubernetes changes (leases, events, status updates) were omitted, by kind. */
   readonly noise: Record<Noise, number> = { lease: 0, event: 0, status: 0 };
-  /** How many differences were left out of the changes that were shown. */
+  /** How many changed status or bookkeeping fields were omitted from the changes that were shown. */
   noiseFields = 0;
+  /** True if a shown change has Kubernetes Secret data that were hidden. */
   hasHidden = false;
+  /** The number of revision ranges whose writes are unknown. */
   gaps = 0;
   /**
-   * True if the first change that was shown is a creation. An undo never deletes, so it begins with a later
-   * change.
+   * True if the first shown change creates a key. An undo never deletes keys, so the suggested undo starts at
+   * a later change.
    */
   beginsWithCreation = false;
   /**
-   * The first keys that were modified or deleted, in that order: one more than {@link SINGLE_KEYS_MAX} at
-   * most.
+   * The first keys that were modified or deleted, in the order of their changes. Holds at most
+   * {@link SINGLE_KEYS_MAX} + 1 keys, which is enough to tell whether that limit is exceeded.
    */
   readonly undoableKeys = new Map<string, UndoableKey>();
 
@@ -64,7 +66,7 @@ export class ChangeReport {
     const candidates = writes.filter((write) => !this.#countIfNoisyKey(write));
     const revisions = [...new Set(candidates.flatMap(({ revision }) => revision ?? []))];
     const times = revisions.length === 0 ? undefined : await timesOf(revisions);
-    const shown: ShownChange[] = [];
+    const shownChanges: ShownChange[] = [];
     for (const write of candidates) {
       const { key, revision } = write;
       const time = morePrecise(write.time, times?.get(revision ?? 0));
@@ -79,31 +81,31 @@ export class ChangeReport {
         this.noise[change.noise] += 1;
         continue;
       }
-      this.#count(write, change);
-      shown.push({ ...change, key, revision, time });
+      this.#countShownChange(write, change);
+      shownChanges.push({ ...change, key, revision, time });
     }
-    return shown;
+    return shownChanges;
   }
 
   /**
-   * Counts a write as noise if its key alone shows that. This filters out most writes of a cluster before
-   * their values or times are read.
+   * Counts a write as noise, and returns true, if its key is that of a Kubernetes lease or event. This check
+   * filters out most writes before their values are decoded or their times fetched.
    */
   #countIfNoisyKey({ key }: PastWrite): boolean {
     const { selection, compare } = this.options;
-    const parsed = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
-    const noise = parsed && noiseOfKey(parsed);
+    const registryKey = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
+    const noise = registryKey && noiseOfKey(registryKey);
     if (noise !== undefined) this.noise[noise] += 1;
     return noise !== undefined;
   }
 
   #mayBeInPeriod({ earliest, latest }: RevisionTime): boolean {
     const { since, until } = this.options.period;
-    const isBefore = since !== undefined && "time" in since && latest < since.time;
-    return !isBefore && !(until !== undefined && "time" in until && earliest > until.time);
+    const isBeforePeriod = since !== undefined && "time" in since && latest < since.time;
+    return !isBeforePeriod && !(until !== undefined && "time" in until && earliest > until.time);
   }
 
-  #count({ key, keyBytes, revision }: PastWrite, { action, noiseCount, differences }: Change): void {
+  #countShownChange({ key, keyBytes, revision }: PastWrite, { action, noiseCount, differences }: Change): void {
     this.counts[action] += 1;
     this.noiseFields += noiseCount;
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
@@ -114,18 +116,19 @@ export class ChangeReport {
   }
 
   /**
-   * An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their
-   * modifications.
+   * Returns true for Kubernetes Jobs, Pods, Leases and Events. An undo doesn't change such objects while they
+   * exist, so no undo command is suggested for their modifications.
    */
   #isSkippedByUndo(key: string): boolean {
-    const parsed = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
-    return parsed !== undefined && parsed.group === undefined && ALWAYS_MANAGED.includes(parsed.resource);
+    const registryKey = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
+    return registryKey !== undefined && registryKey.group === undefined && ALWAYS_MANAGED.includes(registryKey.resource);
   }
 }
 
 /**
- * Returns the more precise of two times. The backups know times to the second, and the cluster knows old
- * times only roughly. But only the cluster knows the times within a full backup.
+ * Returns the more precise of two estimates of a write's time. Backups record times to the second, whereas
+ * the cluster keeps only rough times for old revisions. But only the cluster has times for the revisions
+ * inside a full backup.
  */
 function morePrecise(a: RevisionTime | undefined, b: RevisionTime | undefined): RevisionTime | undefined {
   if (a === undefined || b === undefined) return a ?? b;

@@ -1,4 +1,4 @@
-/** Turns the arguments of `quorate changes` into the keys to read. */
+/** The flags of `quorate changes` that select the keys to read. */
 import { afterPrefix, decodeUtf8, utf8 } from "@quorate/base";
 import { between, everyKey, exactly, prefix, type KeyRange } from "@quorate/client";
 import {
@@ -25,26 +25,29 @@ export interface SelectionFlags extends KeyFlags {
 export interface ChangeSelection extends KeySelection {
   /** The subranges of `range` that contain all selected keys, in key order. */
   readonly parts: readonly KeyRange[];
-  /** The API server's key prefix. */
+  /** The Kubernetes API server's key prefix, such as `/registry/`. */
   readonly kubernetesPrefix: string;
   /** Set if `--kind` names a built-in kind. */
   readonly builtInKind?: string | undefined;
-  /** True if only leases or events are selected. A user who asks for these wants to see them. */
+  /**
+   * True if only Kubernetes Leases or Events are selected. Their changes are normally hidden as noise, but
+   * are shown in this case.
+   */
   readonly isAllNoise: boolean;
   /** A second filter for custom resources, whose kind is known only once the value is decoded. */
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
 
 /**
- * The resources that get nearly all writes of a cluster, in key order. Their keys in other namespaces are
- * never fetched.
+ * The Kubernetes resources that get nearly all writes of a cluster, in key order. If one namespace is
+ * selected, these resources are fetched only for that namespace.
  */
 const BUSY_RESOURCES = ["events", "leases", "minions", "pods"];
 
 /**
- * Returns the keys that the arguments select.
+ * Returns the keys that the command's arguments select.
  *
- * @param key With a Kubernetes flag, the API server's prefix.
+ * @param key The key argument. With a Kubernetes flag, this is the API server's key prefix.
  * @throws {CommandError} The flags are invalid, or contradict each other.
  */
 export function parseChangeSelection(key: Uint8Array | undefined, flags: SelectionFlags): ChangeSelection {
@@ -64,32 +67,32 @@ export function parseChangeSelection(key: Uint8Array | undefined, flags: Selecti
       "--kubernetes-namespace, --kind and --name choose the keys, so leave out --from-key, --range-end and --exact.",
     );
   const registryPrefix = key?.length ? decodeUtf8(key).replace(/\/?$/, "/") : REGISTRY_PREFIX;
-  const builtIn = kind === undefined ? undefined : builtInKindNamed(kind);
+  const builtInType = kind === undefined ? undefined : builtInKindNamed(kind);
   const mayBeOfKind = (registryKey: RegistryKey): boolean =>
-    kind === undefined || builtInKindOf(registryKey) === builtIn?.kind;
-  const has = (bytes: Uint8Array): boolean => {
-    const registryKey = parseRegistryKey(decodeUtf8(bytes), registryPrefix);
+    kind === undefined || builtInKindOf(registryKey) === builtInType?.kind;
+  const isKeySelected = (keyBytes: Uint8Array): boolean => {
+    const registryKey = parseRegistryKey(decodeUtf8(keyBytes), registryPrefix);
     if (registryKey === undefined || registryKey.name !== (name ?? registryKey.name)) return false;
     return (namespace === undefined || isInNamespace(registryKey, namespace)) && mayBeOfKind(registryKey);
   };
   return {
     range: prefix(registryPrefix),
-    has,
-    parts: rangesToRead(registryPrefix, builtIn?.path, namespace),
+    has: isKeySelected,
+    parts: rangesToRead(registryPrefix, builtInType?.path, namespace),
     kubernetesPrefix: registryPrefix,
-    builtInKind: builtIn?.kind,
-    isAllNoise: ["Lease", "Event"].includes(builtIn?.kind ?? ""),
-    hasKind: (text, valueKind) =>
+    builtInKind: builtInType?.kind,
+    isAllNoise: ["Lease", "Event"].includes(builtInType?.kind ?? ""),
+    hasKind: (keyText, valueKind) =>
       kind === undefined ||
-      builtIn !== undefined ||
-      isCustomKind(kind, parseRegistryKey(text, registryPrefix)!, valueKind),
+      builtInType !== undefined ||
+      isCustomKind(kind, parseRegistryKey(keyText, registryPrefix)!, valueKind),
   };
 }
 
-/** True for the key of a lease or an event, and for a prefix that only such keys have. */
+/** Returns true for the key of a Kubernetes Lease or Event, and for a prefix that matches only such keys. */
 function isNoisePrefix(key: Uint8Array): boolean {
-  const parsed = parseRegistryKey(`${decodeUtf8(key)}name`, REGISTRY_PREFIX);
-  return parsed !== undefined && noiseOfKey(parsed) !== undefined;
+  const registryKey = parseRegistryKey(`${decodeUtf8(key)}name`, REGISTRY_PREFIX);
+  return registryKey !== undefined && noiseOfKey(registryKey) !== undefined;
 }
 
 /**
@@ -106,16 +109,16 @@ function rangesToRead(
     return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
   if (path === "namespaces") return [exactly(`${registryPrefix}${path}/${namespace}`)];
   if (path !== undefined) return [prefix(`${registryPrefix}${path}/${namespace}/`)];
-  // Any resource may have keys in the namespace, even one whose definition was deleted. So everything between
-  // the busy resources is read.
-  const parts: KeyRange[] = [];
-  let from = utf8(registryPrefix);
+  // Any resource type may have keys in the namespace, even a type whose CRD was deleted. So read all keys,
+  // except that the write-heavy resources are limited to this namespace.
+  const ranges: KeyRange[] = [];
+  let nextRangeStart = utf8(registryPrefix);
   for (const resource of BUSY_RESOURCES) {
-    const busy = utf8(`${registryPrefix}${resource}/`);
-    parts.push(between(from, busy), prefix(`${registryPrefix}${resource}/${namespace}/`));
-    from = afterPrefix(busy)!;
+    const busyResourcePrefix = utf8(`${registryPrefix}${resource}/`);
+    ranges.push(between(nextRangeStart, busyResourcePrefix), prefix(`${registryPrefix}${resource}/${namespace}/`));
+    nextRangeStart = afterPrefix(busyResourcePrefix)!;
   }
-  return [...parts, between(from, afterPrefix(utf8(registryPrefix))!)];
+  return [...ranges, between(nextRangeStart, afterPrefix(utf8(registryPrefix))!)];
 }
 
 /**
@@ -124,8 +127,8 @@ function rangesToRead(
  * @param kindFlag A kind or its plural, in upper or lower case, optionally followed by a dot and its group.
  */
 function isCustomKind(kindFlag: string, { resource, group }: RegistryKey, kind: string | undefined): boolean {
-  const [name = "", ...labels] = kindFlag.toLowerCase().split(".");
-  if (labels.length > 0 && labels.join(".") !== group) return false;
+  const [name = "", ...groupLabels] = kindFlag.toLowerCase().split(".");
+  if (groupLabels.length > 0 && groupLabels.join(".") !== group) return false;
   return (
     name === resource || (kind === undefined ? pluralOf(name) === resource : name === kind.toLowerCase())
   );

@@ -98,8 +98,8 @@ async function showChanges(
         isSnapshot ? Promise.resolve(undefined) : fetchRevisionTimes(revisions, client),
     });
     try {
-      await print(
-        isSnapshot ? fromSnapshot(context) : withJoinedGaps(fromHistory(context, cluster)),
+      await printChangesAndGaps(
+        isSnapshot ? readChangesFromSnapshot(context) : withJoinedGaps(readChangesFromHistory(context, cluster)),
         report,
         output,
         context,
@@ -107,11 +107,11 @@ async function showChanges(
     } finally {
       context.bar.clear();
     }
-    const since =
+    const sinceRevision =
       period.since !== undefined && "revision" in period.since ? period.since.revision : undefined;
     const undo = undoAdvice(command, selection, report, ({ revision }) => {
-      const first = isSnapshot ? since : revision;
-      return first === undefined ? undefined : first - 1;
+      const firstChangedRevision = isSnapshot ? sinceRevision : revision;
+      return firstChangedRevision === undefined ? undefined : firstChangedRevision - 1;
     });
     const summary = { report, undo, isSnapshot };
     await printChunks([output.end(summary)]);
@@ -129,8 +129,9 @@ async function showChanges(
 }
 
 /**
- * Fails early if `--from` is a path that doesn't exist. Otherwise a mistyped snapshot would be taken for a
- * backup store, which is opened only if the history is too short.
+ * Fails early if `--from` is a path that doesn't exist. Otherwise a mistyped snapshot path would be treated
+ * as a backup store. The typo could then go unnoticed, because a backup store is opened only if the needed
+ * history is compacted.
  *
  * @throws {CommandError}
  */
@@ -142,7 +143,7 @@ function refuseMissingPath(from: string | undefined): void {
 /**
  * Parses `--since` and `--until`.
  *
- * @throws {CommandError} One is invalid, or they are in the wrong order.
+ * @throws {CommandError} A value is invalid, or `--since` is later than `--until`.
  */
 function parsePeriod(flags: ChangesFlags): Period {
   const since = flags.since === undefined ? undefined : parseMoment(flags.since, undefined, "--since");
@@ -156,7 +157,7 @@ function parsePeriod(flags: ChangesFlags): Period {
   return { since, until };
 }
 
-async function* fromHistory(
+async function* readChangesFromHistory(
   context: RunContext,
   cluster: string | undefined,
 ): AsyncGenerator<PastItem, void> {
@@ -172,7 +173,7 @@ async function* fromHistory(
       context,
       "etcd doesn't record when a revision was written, so these changes have no times.",
     );
-  const beginsAfter = (revision: number): void =>
+  const warnOfCompactedHistory = (revision: number): void =>
     printToStderr(
       context,
       `The history up to revision ${revision} is compacted. For earlier changes, give --since or --from.`,
@@ -183,7 +184,7 @@ async function* fromHistory(
       span,
       selection,
       since: period.since,
-      onHistoryStart: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
+      onHistoryStart: (flags.since ?? flags.from) === undefined ? warnOfCompactedHistory : undefined,
       findBackups: (reason) => {
         bar.clear();
         return (backups ??= findBackupsToRead(flags, cluster, reason));
@@ -198,7 +199,7 @@ async function* fromHistory(
   );
 }
 
-async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void> {
+async function* readChangesFromSnapshot(context: RunContext): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = context;
   if (hasTime(period)) throw usageError(NO_TIMES_MESSAGE);
   if ((flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile) !== undefined)
@@ -219,10 +220,10 @@ async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void
     context,
     `Comparing revision ${span.after} of the snapshot with revision ${span.until} of the cluster, key by key. etcd records no times.`,
   );
-  let keys = 0;
+  let comparedKeyCount = 0;
   yield* snapshotWrites(snapshot, span, selection, client, (count) => {
-    keys += count;
-    bar.show(`${keys} keys compared`, 0);
+    comparedKeyCount += count;
+    bar.show(`${comparedKeyCount} keys compared`, 0);
   });
 }
 
@@ -230,7 +231,7 @@ async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void
  * Prints the changes and gaps with backpressure: if the reader of standard output is slow, the source is read
  * more slowly too.
  */
-async function print(
+async function printChangesAndGaps(
   items: AsyncIterable<PastItem>,
   report: ChangeReport,
   output: ChangeOutput,
@@ -239,7 +240,7 @@ async function print(
   for await (const item of items) {
     if (item.kind === "gap") {
       report.gaps += 1;
-      const gap = await withTime(item.gap, context.client);
+      const gap = await addTimeToGap(item.gap, context.client);
       context.bar.clear();
       await printChunks([output.gap(gap)]);
       continue;
@@ -250,11 +251,11 @@ async function print(
   }
 }
 
-async function withTime(gap: Gap, client: QuorateClient): Promise<TimedGap> {
+async function addTimeToGap(gap: Gap, client: QuorateClient): Promise<TimedGap> {
   const times = await fetchRevisionTimes([gap.after + 1, gap.until], client);
-  const first = times?.get(gap.after + 1);
-  const last = times?.get(gap.until);
-  return { ...gap, time: first && last && { ...last, earliest: first.earliest } };
+  const firstRevisionTime = times?.get(gap.after + 1);
+  const lastRevisionTime = times?.get(gap.until);
+  return { ...gap, time: firstRevisionTime && lastRevisionTime && { ...lastRevisionTime, earliest: firstRevisionTime.earliest } };
 }
 
 function printToStderr({ bar }: RunContext, ...lines: readonly string[]): void {

@@ -5,20 +5,23 @@ import { withProgress } from "../../terminal/progress-line";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 
-/** A compaction that stopped a read: the history after `reached` is lost, up to `compactRevision`. */
+/**
+ * A compaction that stopped a read of the history. The read got as far as revision `reached`. The later
+ * writes up to `compactRevision` are no longer available.
+ */
 export interface Compaction {
   readonly reached: number;
   readonly compactRevision: number;
 }
 
-/** The event stream of one key range of the selection. */
+/** The watch stream that delivers the past events of one selected key range. */
 interface RangeStream {
   readonly batches: AsyncIterator<readonly WatchEvent[], void>;
   events: readonly WatchEvent[];
   nextIndex: number;
   /** The revision of the last event that was consumed. */
   reached: number;
-  /** Set once the stream has run into a compaction. */
+  /** The cluster's compact revision. Set once the watch has failed because its next revision is compacted. */
   compactRevision?: number;
 }
 
@@ -40,22 +43,22 @@ export async function* historyWrites(
   onProgress: (revision: number) => void,
 ): AsyncGenerator<PastItem, Compaction | undefined> {
   const abortController = new AbortController();
-  using _streams = { [Symbol.dispose]: () => abortController.abort() };
+  using _abortOnExit = { [Symbol.dispose]: () => abortController.abort() };
   let streams = selection.parts.map((range): RangeStream => {
     const batches = client.pastEvents(range, { after, until }, abortController.signal);
     return { batches, events: [], nextIndex: 0, reached: after };
   });
   let lastRevision = after;
-  const onWait = (seconds: number): void =>
+  const handleIdleTime = (seconds: number): void =>
     seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort();
   for (;;) {
-    const hasMore = await withProgress(onWait, Promise.all(streams.map(refill))).catch((error: unknown) => {
+    const hasMoreByStream = await withProgress(handleIdleTime, Promise.all(streams.map(refillStream))).catch((error: unknown) => {
       if (!abortController.signal.aborted) throw error;
       throw new CommandError(
         `The cluster has sent no history for ${IDLE_TIMEOUT_SECONDS} s. The changes after revision ${lastRevision} are missing. Check it with quorate status.`,
       );
     });
-    streams = streams.filter((_, index) => hasMore[index]);
+    streams = streams.filter((_, index) => hasMoreByStream[index]);
     if (streams.length === 0) return undefined;
     const writes: PastWrite[] = [];
     let stream = earliestStream(streams);
@@ -75,7 +78,7 @@ export async function* historyWrites(
 }
 
 /** Fetches the stream's next batch if its events are used up. Returns false if the stream has ended. */
-async function refill(stream: RangeStream): Promise<boolean> {
+async function refillStream(stream: RangeStream): Promise<boolean> {
   if (stream.nextIndex < stream.events.length || stream.compactRevision !== undefined) return true;
   try {
     const batch = await stream.batches.next();
@@ -90,8 +93,8 @@ async function refill(stream: RangeStream): Promise<boolean> {
 }
 
 /**
- * Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes
- * next once the others have delivered all events of the last revision before it.
+ * Returns the stream whose next event has the lowest revision. A stream that has hit a compaction counts as
+ * its last revision + 0.5, so the other streams deliver all events of that revision first.
  */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
   const nextRevision = (stream: RangeStream): number =>

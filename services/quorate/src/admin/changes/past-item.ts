@@ -18,7 +18,7 @@ export interface RevisionSpan {
   readonly until: number;
 }
 
-/** A span of revisions whose writes are neither in the history nor in the backups. */
+/** A range of revisions whose writes are neither in the cluster's MVCC history nor in the backups. */
 export interface Gap extends RevisionSpan {
   readonly reason: string;
 }
@@ -27,17 +27,20 @@ export type PastItem =
   | { readonly kind: "writes"; readonly writes: readonly PastWrite[] }
   | { readonly kind: "gap"; readonly gap: Gap };
 
-/** Merges adjacent gaps. The merged gap has the reason of the first. */
+/**
+ * Merges adjacent gaps (revision ranges whose writes are unknown). The merged gap keeps the reason of the
+ * first gap.
+ */
 export async function* withJoinedGaps(items: AsyncIterable<PastItem>): AsyncGenerator<PastItem, void> {
-  let gap: Gap | undefined;
+  let pendingGap: Gap | undefined;
   for await (const item of items) {
-    if (item.kind === "gap" && gap?.until === item.gap.after) {
-      gap = { ...gap, until: item.gap.until };
+    if (item.kind === "gap" && pendingGap?.until === item.gap.after) {
+      pendingGap = { ...pendingGap, until: item.gap.until };
       continue;
     }
-    if (gap !== undefined) yield { kind: "gap", gap };
-    gap = item.kind === "gap" ? item.gap : undefined;
+    if (pendingGap !== undefined) yield { kind: "gap", gap: pendingGap };
+    pendingGap = item.kind === "gap" ? item.gap : undefined;
     if (item.kind === "writes") yield item;
   }
-  if (gap !== undefined) yield { kind: "gap", gap };
+  if (pendingGap !== undefined) yield { kind: "gap", gap: pendingGap };
 }

@@ -1,4 +1,4 @@
-/** Reads the writes of a period: from the cluster's history, and from the backups where that is compacted. */
+/** The period that `--since` and `--until` select. Each end is a time or a revision. */
 import type { QuorateClient } from "@quorate/client";
 import { CommandError, usageError } from "../../terminal/command-error";
 import type { BackupChoice } from "../restore/restore-flags";
@@ -20,14 +20,15 @@ export interface PastReadOptions {
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
   /**
-   * If set, it is called with the revision after which the history begins, and the backups aren't read for
-   * earlier writes. It is set if the user gave neither `--since` nor `--from`.
+   * Called with the compact revision if the start of the history is compacted. If this callback is set,
+   * earlier writes aren't read from the backups. The callback is set if the user gave neither `--since` nor
+   * `--from`.
    */
   readonly onHistoryStart: ((revision: number) => void) | undefined;
   /**
    * Finds the cluster's backups.
    *
-   * @throws {CommandError} Their location is unknown.
+   * @throws {CommandError} The location of the backups is unknown.
    */
   readonly findBackups: (reason: string) => Promise<BackupChoice>;
   /** Called with the revision that the read has reached. */
@@ -35,7 +36,7 @@ export interface PastReadOptions {
 }
 
 /** The revision of a new store, before any write. */
-const EMPTY_REVISION = 1;
+const EMPTY_STORE_REVISION = 1;
 
 export const NO_TIMES_MESSAGE =
   "etcd doesn't record when a revision was written. Give a revision to --since and --until, or leave them out.";
@@ -43,7 +44,8 @@ export const NO_TIMES_MESSAGE =
 /**
  * Returns the revisions that may have been written in a period.
  *
- * @throws {CommandError} The period names a future revision, or a time at an etcd.
+ * @throws {CommandError} The period names a future revision, or it names a time although the server is etcd,
+ *   which records no times.
  */
 export async function resolveRevisionSpan(
   period: Period,
@@ -51,13 +53,13 @@ export async function resolveRevisionSpan(
   client: QuorateClient,
 ): Promise<RevisionSpan> {
   const { since, until } = period;
-  const { revision: newest } = await currentHeader(selection, client);
-  if (hasTime(period) && (await fetchRevisionTimes([newest], client)) === undefined)
+  const { revision: currentRevision } = await currentHeader(selection, client);
+  if (hasTime(period) && (await fetchRevisionTimes([currentRevision], client)) === undefined)
     throw usageError(NO_TIMES_MESSAGE);
   for (const moment of [since, until])
-    if (moment !== undefined && "revision" in moment && moment.revision > newest + Number(moment === since))
-      throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
-  const span = { after: EMPTY_REVISION, until: newest };
+    if (moment !== undefined && "revision" in moment && moment.revision > currentRevision + Number(moment === since))
+      throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`);
+  const span = { after: EMPTY_STORE_REVISION, until: currentRevision };
   if (since !== undefined)
     span.after =
       "revision" in since
@@ -67,8 +69,8 @@ export async function resolveRevisionSpan(
     span.until =
       "revision" in until
         ? until.revision
-        : ((await latestRevisionAt(until.time, selection, client)) ?? newest);
-  return { after: Math.max(span.after, EMPTY_REVISION), until: span.until };
+        : ((await latestRevisionAt(until.time, selection, client)) ?? currentRevision);
+  return { after: Math.max(span.after, EMPTY_STORE_REVISION), until: span.until };
 }
 
 export function hasTime({ since, until }: Period): boolean {
@@ -76,8 +78,8 @@ export function hasTime({ since, until }: Period): boolean {
 }
 
 /**
- * Yields the writes and gaps in revision order. Kubernetes compacts often, so the read may run into a
- * compaction more than once.
+ * Yields past writes in revision order: from the cluster's history, and from the backups where that history
+ * is compacted. Kubernetes compacts often, so one read may hit several compactions.
  */
 export async function* pastWrites(
   options: PastReadOptions,
@@ -88,17 +90,17 @@ export async function* pastWrites(
   for (let { after } = span; after < span.until;) {
     const compaction = yield* historyWrites({ after, until: span.until }, selection, client, onProgress);
     if (compaction === undefined) return;
-    const compacted = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
-    after = compacted.until;
-    if (options.onHistoryStart !== undefined && compacted.after === span.after) {
+    const compactedSpan = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
+    after = compactedSpan.until;
+    if (options.onHistoryStart !== undefined && compactedSpan.after === span.after) {
       options.onHistoryStart(compaction.compactRevision);
       continue;
     }
-    const choice = await options.findBackups("The history is compacted").catch((error: unknown) => {
+    const backupsOrError = await options.findBackups("The history is compacted").catch((error: unknown) => {
       if (error instanceof CommandError) return error;
       throw error;
     });
-    if (choice instanceof CommandError) yield { kind: "gap", gap: { ...compacted, reason: choice.message } };
-    else yield* backupWrites(compacted, { choice, selection, since, client, onProgress });
+    if (backupsOrError instanceof CommandError) yield { kind: "gap", gap: { ...compactedSpan, reason: backupsOrError.message } };
+    else yield* backupWrites(compactedSpan, { choice: backupsOrError, selection, since, client, onProgress });
   }
 }

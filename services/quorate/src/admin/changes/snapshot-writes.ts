@@ -6,12 +6,15 @@ import type { Snapshot } from "../past/snapshot";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 
-/** The deleted keys between two live ones are passed on in batches of this size. */
-const BATCH_WRITES = 100;
+/**
+ * The maximum number of deletions in one batch, when many consecutive snapshot keys no longer exist in the
+ * cluster.
+ */
+const DELETION_BATCH_SIZE = 100;
 
 /**
- * Yields one write for each key that differs, in key order. That write stands for all writes of the key in
- * the span.
+ * Compares a snapshot with the live cluster, and yields one write for each key that differs, in key order.
+ * That single write summarizes all changes of the key in the revision range.
  *
  * @param onCompared Called with the number of keys in each page of live keys.
  */
@@ -22,8 +25,8 @@ export async function* snapshotWrites(
   client: Pick<QuorateClient, "pages">,
   onCompared: (keys: number) => void,
 ): AsyncGenerator<PastItem, void> {
-  const saved = snapshot.keysAt(after, selection);
-  let old = saved.next();
+  const snapshotKeys = snapshot.keysAt(after, selection);
+  let nextSnapshotKey = snapshotKeys.next();
   let writes: PastWrite[] = [];
   function* flush(): Generator<PastItem> {
     if (writes.length > 0) yield { kind: "writes", writes };
@@ -32,36 +35,36 @@ export async function* snapshotWrites(
   /**
    * Yields deletions for the snapshot's keys before `key`, or for all remaining keys if it is `undefined`.
    */
-  function* deletedBefore(key: Uint8Array | undefined): Generator<PastItem> {
-    while (old.done !== true && (key === undefined || compareBytes(old.value.key, key) < 0)) {
-      writes.push(toPastWrite(old.value, undefined));
-      if (writes.length >= BATCH_WRITES) yield* flush();
-      old = saved.next();
+  function* yieldDeletionsBefore(key: Uint8Array | undefined): Generator<PastItem> {
+    while (nextSnapshotKey.done !== true && (key === undefined || compareBytes(nextSnapshotKey.value.key, key) < 0)) {
+      writes.push(toPastWrite(nextSnapshotKey.value, undefined));
+      if (writes.length >= DELETION_BATCH_SIZE) yield* flush();
+      nextSnapshotKey = snapshotKeys.next();
     }
   }
-  for (const part of selection.parts)
-    for await (const page of client.pages(part, { revision: until, timeoutMs: CALL_TIMEOUT_MS })) {
-      for (const live of page.keyValues.filter(({ key }) => selection.has?.(key) ?? true)) {
-        yield* deletedBefore(live.key);
-        const before = old.done !== true && equalBytes(old.value.key, live.key) ? old.value : undefined;
-        if (before !== undefined) old = saved.next();
-        if (before === undefined || !equalBytes(before.value, live.value))
-          writes.push(toPastWrite(before, live));
+  for (const range of selection.parts)
+    for await (const page of client.pages(range, { revision: until, timeoutMs: CALL_TIMEOUT_MS })) {
+      for (const liveKeyValue of page.keyValues.filter(({ key }) => selection.has?.(key) ?? true)) {
+        yield* yieldDeletionsBefore(liveKeyValue.key);
+        const snapshotKeyValue = nextSnapshotKey.done !== true && equalBytes(nextSnapshotKey.value.key, liveKeyValue.key) ? nextSnapshotKey.value : undefined;
+        if (snapshotKeyValue !== undefined) nextSnapshotKey = snapshotKeys.next();
+        if (snapshotKeyValue === undefined || !equalBytes(snapshotKeyValue.value, liveKeyValue.value))
+          writes.push(toPastWrite(snapshotKeyValue, liveKeyValue));
       }
       onCompared(page.keyValues.length);
       yield* flush();
     }
-  yield* deletedBefore(undefined);
+  yield* yieldDeletionsBefore(undefined);
   yield* flush();
 }
 
-function toPastWrite(saved: KeyValue | undefined, live: KeyValue | undefined): PastWrite {
-  const { key, keyText } = (live ?? saved)!;
+function toPastWrite(snapshotKeyValue: KeyValue | undefined, liveKeyValue: KeyValue | undefined): PastWrite {
+  const { key, keyText } = (liveKeyValue ?? snapshotKeyValue)!;
   return {
     key: keyText,
     keyBytes: key,
-    revision: live?.modRevision,
-    before: saved?.value,
-    after: live?.value,
+    revision: liveKeyValue?.modRevision,
+    before: snapshotKeyValue?.value,
+    after: liveKeyValue?.value,
   };
 }

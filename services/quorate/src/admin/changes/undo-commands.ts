@@ -1,4 +1,4 @@
-/** Builds the `quorate undelete` commands that undo the shown changes. */
+/** The suggested `quorate undelete` commands that undo the shown changes. */
 import type { Command } from "commander";
 import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 import { bytesToArg } from "../../terminal/arg-bytes";
@@ -11,52 +11,55 @@ export interface UndoAdvice {
   readonly isWider: boolean;
 }
 
-/** The options of `changes` that `undelete` lacks, or that mean something else there. */
+/**
+ * The options of `quorate changes` that aren't passed on to `quorate undelete`, which lacks them or gives
+ * them another meaning.
+ */
 const UNSHARED_OPTIONS: ReadonlySet<string> = new Set([
   ...["since", "until", "kind", "name", "showSecrets", "showNoise", "writeOut"],
   ...["kubernetesNamespace", "prefix", "fromKey", "rangeEnd", "exact"],
 ]);
 
 /**
- * Returns the commands that undo the shown changes. There are none if only keys were created, because an undo
- * never deletes a key.
+ * Returns the commands that undo the shown changes. There are none if the changes only created keys, because
+ * an undo never deletes a key.
  *
- * @param asOfBefore Returns the revision to go back to for a change, or `undefined` for that of the snapshot
- *   in `--from`.
+ * @param revisionBefore Returns the revision to restore in order to undo a change. `undefined` means the
+ *   revision of the snapshot that `--from` names.
  */
 export function undoAdvice(
   command: Command,
   selection: ChangeSelection,
   { undoableKeys }: Pick<ChangeReport, "undoableKeys">,
-  asOfBefore: (change: UndoableKey) => number | undefined,
+  revisionBefore: (change: UndoableKey) => number | undefined,
 ): UndoAdvice {
   const flags = command.opts<SelectionFlags>();
   const [key] = command.processedArgs as [Uint8Array | undefined];
-  const [first] = undoableKeys.values();
-  const commandFor = (
+  const [firstUndoableKey] = undoableKeys.values();
+  const buildUndeleteCommand = (
     keyFlags: readonly string[],
-    start: Uint8Array | undefined,
-    change = first!,
+    startKey: Uint8Array | undefined,
+    change = firstUndoableKey!,
   ): string => {
-    const asOf = asOfBefore(change);
-    const otherFlags = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedArgs(command)];
-    const keyArg = start === undefined ? [] : [bytesToArg(Buffer.from(start))];
+    const asOfRevision = revisionBefore(change);
+    const otherFlags = [...(asOfRevision === undefined ? [] : ["--as-of", `${asOfRevision}`]), ...sharedArgs(command)];
+    const keyArg = startKey === undefined ? [] : [bytesToArg(Buffer.from(startKey))];
     const args = keyArg[0]?.startsWith("-")
       ? [...keyFlags, ...otherFlags, "--", ...keyArg]
       : [...keyFlags, ...keyArg, ...otherFlags];
     return rewriteCommandLine(["undelete", ...args], [], []);
   };
-  const exact = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
-  if (first === undefined) return exact([]);
+  const exactAdvice = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
+  if (firstUndoableKey === undefined) return exactAdvice([]);
   const isFiltered = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
   if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
-    return exact([...undoableKeys.values()].map((undoable) => commandFor([], undoable.key, undoable)));
+    return exactAdvice([...undoableKeys.values()].map((undoableKey) => buildUndeleteCommand([], undoableKey.key, undoableKey)));
   if (selection.builtInKind !== undefined && flags.name === undefined)
-    return exact([commandFor(["--prefix"], selection.parts[0]!.start)]);
+    return exactAdvice([buildUndeleteCommand(["--prefix"], selection.parts[0]!.start)]);
   if (flags.kubernetesNamespace !== undefined)
     return {
-      commands: [commandFor(["--kubernetes-namespace", flags.kubernetesNamespace], key)],
+      commands: [buildUndeleteCommand(["--kubernetes-namespace", flags.kubernetesNamespace], key)],
       isWider: isFiltered,
     };
   // Rewinding a whole cluster is too drastic to suggest.
@@ -66,7 +69,7 @@ export function undoAdvice(
     ...(flags.fromKey === true ? ["--from-key"] : []),
     ...(flags.rangeEnd === undefined ? [] : ["--range-end", bytesToArg(Buffer.from(flags.rangeEnd))]),
   ];
-  return exact([commandFor(rangeFlags, key)]);
+  return exactAdvice([buildUndeleteCommand(rangeFlags, key)]);
 }
 
 /** Returns the flags for the connection and the backups, as the user gave them. */

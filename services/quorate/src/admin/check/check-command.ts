@@ -26,7 +26,7 @@ import {
 import { exitCodeOf, parseFindingsFormat, renderFindings } from "./check-output";
 import { wholeNumber } from "../../terminal/whole-number";
 
-const DEFAULT_SYNC_MS = 1000;
+const DEFAULT_FSYNC_MEASUREMENT_MS = 1000;
 
 interface PlanWithFindings {
   readonly plan: CheckPlan;
@@ -34,29 +34,29 @@ interface PlanWithFindings {
 }
 
 /**
- * For each kind of process, a function that builds its check plan. It reads the options from the same flags,
- * variables and files as the process itself.
+ * For each kind of process, a function that lists what `quorate check` must check. Each function reads the
+ * options from the same flags, variables and files as the process itself.
  */
-const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> = {
+const CHECK_PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> = {
   member: (argv) => {
     const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
     const findings = warnings.map(optionWarning);
     for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
       findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
     const plan = memberCheckPlan(options);
-    // If the NATS port wasn't set explicitly, the member picks another one when it is busy. So that port
-    // isn't checked.
-    const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
-    return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
+    // If the NATS port wasn't set explicitly and is busy, the member picks another port. So the default NATS
+    // port isn't checked.
+    const listenAddresses = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
+    return { plan: { ...plan, listens: listenAddresses }, findings: [ok("options", "understood"), ...findings] };
   },
-  "raft-node": planner(parseNodeOptions, nodeCheckPlan),
-  "kv-gateway": planner(parseGatewayOptions, gatewayCheckPlan),
-  "watch-fanout": planner(parseFanoutOptions, (options) => serviceCheckPlan("watch-fanout", options)),
+  "raft-node": createCheckPlanner(parseNodeOptions, nodeCheckPlan),
+  "kv-gateway": createCheckPlanner(parseGatewayOptions, gatewayCheckPlan),
+  "watch-fanout": createCheckPlanner(parseFanoutOptions, (options) => serviceCheckPlan("watch-fanout", options)),
 };
 
 /**
- * Builds `quorate check`. Its own options come first. The arguments after them are the process to check and
- * its flags.
+ * Builds `quorate check`. The command's own options come first. The remaining arguments are the process to
+ * check and that process's flags.
  */
 export function checkProgram(): Command {
   return new Command("check")
@@ -67,7 +67,7 @@ export function checkProgram(): Command {
     .option(
       "--sync-ms <milliseconds>",
       "time for measuring the fsync latency of the disk; 0: no measurement",
-      String(DEFAULT_SYNC_MS),
+      String(DEFAULT_FSYNC_MEASUREMENT_MS),
     )
     .allowUnknownOption()
     .passThroughOptions()
@@ -75,13 +75,13 @@ export function checkProgram(): Command {
     .action(async (args: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
       const format = parseFindingsFormat(flags.output);
       const syncMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
-      const [first = ""] = args;
-      const namesService = Object.keys(PLANNERS).includes(first);
-      const service = namesService ? (first as CheckPlan["service"]) : "member";
-      const { plan, findings } = buildPlan(service, namesService ? args.slice(1) : args);
-      const all = [...findings, ...(await runChecks(plan, syncMs))];
-      process.stdout.write(renderFindings(all, format));
-      process.exitCode = exitCodeOf(all);
+      const [firstArg = ""] = args;
+      const startsWithServiceName = Object.keys(CHECK_PLANNERS).includes(firstArg);
+      const service = startsWithServiceName ? (firstArg as CheckPlan["service"]) : "member";
+      const { plan, findings } = buildPlan(service, startsWithServiceName ? args.slice(1) : args);
+      const allFindings = [...findings, ...(await runChecks(plan, syncMs))];
+      process.stdout.write(renderFindings(allFindings, format));
+      process.exitCode = exitCodeOf(allFindings);
     });
 }
 
@@ -92,7 +92,7 @@ export function checkProgram(): Command {
  */
 function buildPlan(service: CheckPlan["service"], argv: readonly string[]): PlanWithFindings {
   try {
-    return PLANNERS[service](argv);
+    return CHECK_PLANNERS[service](argv);
   } catch (error) {
     if (error instanceof ConfigurationError) throw usageError(error.message.split("\n"));
     if (error instanceof InformationRequest)
@@ -101,12 +101,12 @@ function buildPlan(service: CheckPlan["service"], argv: readonly string[]): Plan
   }
 }
 
-function planner<Options>(
+function createCheckPlanner<Options>(
   parse: Parser<Options>,
-  planOf: (options: Options) => CheckPlan,
+  buildCheckPlan: (options: Options) => CheckPlan,
 ): (argv: readonly string[]) => PlanWithFindings {
   return (argv) => {
-    const plan = planOf(parse(argv, process.env));
+    const plan = buildCheckPlan(parse(argv, process.env));
     const warnings = variableWarnings(unknownVariables(process.env, parse.variables));
     return { plan, findings: [ok("options", "understood"), ...warnings.map(optionWarning)] };
   };

@@ -3,7 +3,7 @@ import { jsonLine, table } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
 import type { Finding } from "@quorate/options";
 
-/** Returns 1 if the process could not start; warnings don't count. */
+/** Returns the command's exit code: 1 if any finding is an error. Warnings don't count. */
 export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {
   return findings.some(({ state }) => state === "error") ? 1 : 0;
 }
@@ -27,11 +27,11 @@ export function renderFindings(findings: readonly Finding[], format: "table" | "
   return table(["WHAT", "STATE", "WHY, AND WHAT TO DO"], rows);
 }
 
-const WIDTH = 80;
+const WRAP_WIDTH = 80;
 
-/** Wraps text at {@link WIDTH} characters. Longer words aren't split. */
+/** Wraps text at {@link WRAP_WIDTH} characters. Longer words aren't split. */
 function wrapText(text: string): string[] {
   return printable(text)
-    .replace(new RegExp(`(?!.{1,${WIDTH}}$)(.{1,${WIDTH}})\\s`, "g"), "$1\n")
+    .replace(new RegExp(`(?!.{1,${WRAP_WIDTH}}$)(.{1,${WRAP_WIDTH}})\\s`, "g"), "$1\n")
     .split("\n");
 }

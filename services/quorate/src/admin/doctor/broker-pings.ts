@@ -8,32 +8,32 @@ import type { PingInterval } from "@quorate/transport-nats";
 
 export const PING_INTERVAL_MS_MAX = 5000;
 
-const SUBJECT = "broker pings";
+const FINDING_SUBJECT = "broker pings";
 const RECOMMENDED_SETTINGS = `ping_interval: "${PING_INTERVAL_MS_MAX / 1000}s" and ping_max: 2`;
-const CONSEQUENCE = "a silent gateway keeps getting requests of plain NATS clients";
+const CONSEQUENCE_TEXT = "a silent gateway keeps getting requests of plain NATS clients";
 /**
- * Matches nats-server versions before 2.10. They may count the requests that they send to a gateway as
- * activity, and then never ping it.
+ * Matches nats-server versions before 2.10. Such a broker may count the requests that it sends to a gateway
+ * as activity, and then never ping that gateway.
  */
 const VERSIONS_THAT_SKIP_PINGS = /^2\.\d\./;
 
 /**
- * Returns the findings about the brokers' ping intervals. Only the overview that root gets has the details
- * for them.
+ * Returns the findings about the brokers' ping intervals. The cluster overview includes the needed details
+ * only for the root user.
  *
- * @param measure Measures the brokers that this command reaches. It takes seconds, so it is called only if
- *   the result matters.
+ * @param measure Measures the ping interval of each reachable broker. Measuring takes seconds, so it is done
+ *   only if the result matters.
  */
 export async function brokerPingFindings(
   { details, serviceCounts }: Overview,
   measure: () => Promise<readonly PingInterval[]>,
 ): Promise<Finding[]> {
   const gateways = details?.gateways ?? [];
-  // With a single gateway, the broker has no other one to choose.
+  // With a single gateway, pings don't matter: the broker has no other gateway to route requests to.
   if (gateways.length < 2) return [];
-  const old = oldBrokerFinding(gateways);
-  if (old !== undefined) return [old];
-  // A member configures its own broker.
+  const outdatedBrokerFinding = oldBrokerFinding(gateways);
+  if (outdatedBrokerFinding !== undefined) return [outdatedBrokerFinding];
+  // A member configures the ping interval of its embedded broker itself, so there is nothing to check.
   if (gateways.some(({ ownBrokerUrls }) => ownBrokerUrls !== undefined)) return [];
   return [intervalFinding(await measure(), serviceCounts.brokers)];
 }
@@ -43,31 +43,31 @@ function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefine
     VERSIONS_THAT_SKIP_PINGS.test(security.brokerVersion ?? "") ? name : [],
   );
   if (names.length === 0) return undefined;
-  return warning(SUBJECT, {
-    text: `the broker of ${names.join(", ")} is older than 2.10, so ${CONSEQUENCE}, perhaps without end`,
+  return warning(FINDING_SUBJECT, {
+    text: `the broker of ${names.join(", ")} is older than 2.10, so ${CONSEQUENCE_TEXT}, perhaps without end`,
     remedy: "Upgrade to nats-server 2.10 or newer.",
   });
 }
 
-function intervalFinding(measured: readonly PingInterval[], brokersInUse: number): Finding {
+function intervalFinding(pingIntervals: readonly PingInterval[], brokersInUse: number): Finding {
   // Several addresses may lead to one broker.
-  const seconds = new Map(measured.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]));
-  const slow = [...seconds].flatMap(([broker, interval]) =>
+  const intervalSecondsByBroker = new Map(pingIntervals.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]));
+  const slowBrokers = [...intervalSecondsByBroker].flatMap(([broker, interval]) =>
     1000 * interval > PING_INTERVAL_MS_MAX ? broker : [],
   );
-  if (slow.length > 0)
-    return warning(SUBJECT, {
-      text: `the ping interval of ${slow.join(", ")} is above ${PING_INTERVAL_MS_MAX / 1000} s, so ${CONSEQUENCE}: for 6 to 8 minutes with NATS's default`,
+  if (slowBrokers.length > 0)
+    return warning(FINDING_SUBJECT, {
+      text: `the ping interval of ${slowBrokers.join(", ")} is above ${PING_INTERVAL_MS_MAX / 1000} s, so ${CONSEQUENCE_TEXT}: for 6 to 8 minutes with NATS's default`,
       remedy: `Set ${RECOMMENDED_SETTINGS} on every broker.`,
     });
-  if (seconds.size < Math.max(1, brokersInUse))
-    return warning(SUBJECT, {
-      text: `not checked at ${seconds.size === 0 ? "any broker" : `${brokersInUse - seconds.size} of ${brokersInUse} brokers`}. Without frequent pings, ${CONSEQUENCE}`,
+  if (intervalSecondsByBroker.size < Math.max(1, brokersInUse))
+    return warning(FINDING_SUBJECT, {
+      text: `not checked at ${intervalSecondsByBroker.size === 0 ? "any broker" : `${brokersInUse - intervalSecondsByBroker.size} of ${brokersInUse} brokers`}. Without frequent pings, ${CONSEQUENCE_TEXT}`,
       remedy: `Run this command with all brokers in --nats-url. Each broker needs ${RECOMMENDED_SETTINGS}.`,
     });
-  const longest = Math.max(1, maxOf([...seconds.values()]));
+  const longestIntervalSeconds = Math.max(1, maxOf([...intervalSecondsByBroker.values()]));
   return ok(
-    SUBJECT,
-    `${[...seconds.keys()].join(", ")}: at least every ${longest} s. ping_max can't be seen from here`,
+    FINDING_SUBJECT,
+    `${[...intervalSecondsByBroker.keys()].join(", ")}: at least every ${longestIntervalSeconds} s. ping_max can't be seen from here`,
   );
 }

@@ -31,7 +31,7 @@ import { gatewayChoiceFindings } from "./gateway-choice";
 export interface ExaminedMember {
   readonly member: Member;
   readonly status: MemberStatus | undefined;
-  /** Why there is no response. */
+  /** Why the status request failed, if it did. */
   readonly failure: string | undefined;
   /** The member's entry in the cluster overview. etcd has no overview. */
   readonly overviewEntry?: MemberOverview | undefined;
@@ -42,13 +42,16 @@ export interface DiagnosisInput {
   /** The cluster overview. `undefined` for etcd, which has none. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
-  /** The active alarms. They are only read if there is no overview. */
+  /**
+   * The active alarms. They are fetched separately only if the cluster has no overview, which would include
+   * them.
+   */
   readonly alarms: readonly Alarm[];
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly failure: string } | undefined;
   /**
-   * True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots,
-   * without an agent.
+   * True if the cluster is the datastore of Kubernetes. Such a cluster is usually backed up by snapshots,
+   * without a backup agent.
    */
   readonly servesKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
@@ -57,17 +60,18 @@ export interface DiagnosisInput {
   readonly otherFindings: readonly Finding[];
 }
 
-const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
+const SORT_RANK_BY_STATE: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
 /**
- * Returns the findings about a cluster that has a leader, the worst first. `findProblems` finds the problems,
- * as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can
- * detect.
+ * Returns the findings about a cluster that has a leader, the most severe first. Most problems come from
+ * `findProblems`, which the web UI also uses. This file adds the "ok" findings, and the problems that only
+ * `quorate doctor` can detect.
  */
 export function diagnose(input: DiagnosisInput): Finding[] {
   const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
-  // Without an overview, a member that can't be queried from here may still be running, so it isn't judged.
+  // Without an overview, a member that can't be queried from here may still be running. So such a member is
+  // excluded from the search for problems.
   const membersWithKnownState = members.filter(
     ({ state, isUnstarted }) => state !== undefined || isUnstarted,
   );
@@ -86,7 +90,8 @@ export function diagnose(input: DiagnosisInput): Finding[] {
           { hasLeader: true, hasAutoHeal: undefined },
         )),
     ...input.members.flatMap(clientAddressFindings),
-    // A topology that can't lose a site is the operator's choice, so it is no warning.
+    // Sites are always reported as "ok": if the topology can't survive the loss of a site, that is the
+    // operator's choice.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
     ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
     ...members.flatMap((member) => healthyFindings(member, standbySites)),
@@ -100,12 +105,12 @@ export function diagnose(input: DiagnosisInput): Finding[] {
   );
   return findings
     .filter(({ state, subject }) => state !== "ok" || !subjectsWithProblems.has(subject))
-    .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
+    .sort((a, b) => SORT_RANK_BY_STATE[a.state] - SORT_RANK_BY_STATE[b.state]);
 }
 
 /** Builds an overview from the members' statuses, for a cluster that provides none. */
 function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOverview {
-  const committed = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
+  const highestRaftIndex = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
   return {
     time: Date.now(),
     alarms: alarms.map(({ type, memberId }) => ({ type, memberId: hexId(memberId) })),
@@ -122,7 +127,7 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
         clusterVersion: 0,
         ...status,
         version: status.build ?? status.version,
-        lagEntries: committed - status.appliedIndex,
+        lagEntries: highestRaftIndex - status.appliedIndex,
         fault: status.leaderId === 0n ? "it sees no leader" : undefined,
       },
     })),
@@ -130,56 +135,57 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
 }
 
 function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Finding {
-  const { voters, up, margin: spare, state } = assessQuorum(overview.members);
-  const examined = input.members.filter(({ member }) =>
+  const { voters, up: upVoterCount, margin: quorumMargin, state } = assessQuorum(overview.members);
+  const examinedVoters = input.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
-  const withoutAddress = examined.filter(cannotBeQueried).length;
-  if (input.overview === undefined && withoutAddress > 0)
+  const unqueryableCount = examinedVoters.filter(cannotBeQueried).length;
+  if (input.overview === undefined && unqueryableCount > 0)
     return ok(
       "majority",
-      `there is a leader; ${withoutAddress} of ${voters} voters have no client address to ask`,
+      `there is a leader; ${unqueryableCount} of ${voters} voters have no client address to ask`,
     );
-  const respondingCount = examined.filter(
+  const respondingCount = examinedVoters.filter(
     ({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined,
   ).length;
-  const count = `${up} of ${voters} voters ${up === respondingCount ? "answer" : "can vote"}`;
-  // The cluster has a leader, so a majority runs, although doctor can't reach it.
-  if (input.overview === undefined && spare < 0)
+  const voterCountText = `${upVoterCount} of ${voters} voters ${upVoterCount === respondingCount ? "answer" : "can vote"}`;
+  // The cluster has a leader, so a majority of the voters is running, even though this command can't reach a
+  // majority.
+  if (input.overview === undefined && quorumMargin < 0)
     return warning("majority", {
-      text: `only ${count} at their client addresses`,
+      text: `only ${voterCountText} at their client addresses`,
       remedy: "Check that this machine reaches these addresses, and give --cacert for members with TLS.",
     });
-  if (spare < 0 && isMajority(up, voters)) {
-    const text = `${count}, but no majority of them can reach each other`;
+  if (quorumMargin < 0 && isMajority(upVoterCount, voters)) {
+    const text = `${voterCountText}, but no majority of them can reach each other`;
     return { subject: "majority", state, text, remedy: "Repair the network between them." };
   }
   const text =
-    spare < 0
-      ? `only ${count}, so writes wait`
-      : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more ${spare === 1 ? "voter" : "voters"}`;
+    quorumMargin < 0
+      ? `only ${voterCountText}, so writes wait`
+      : `${voterCountText}, and the cluster survives the loss of ${quorumMargin === 0 ? "no" : quorumMargin} more ${quorumMargin === 1 ? "voter" : "voters"}`;
   const remedyForTwoVoters = summarizeWitness(overview.members)
     ? "First follow the advice for the witness."
     : "Add a third voter.";
   const remedyIfAllAreUp = voters > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
-  const remedy = up === voters ? remedyIfAllAreUp : "First follow the advice for the other voters.";
+  const remedy = upVoterCount === voters ? remedyIfAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
 /**
- * Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or
- * `findProblems` already covers it.
+ * Returns a finding about the fault tolerance of the whole cluster. Returns nothing if `majorityFinding` or
+ * `findProblems` already reports that the cluster can't tolerate a failure.
  */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
-  // If a voter is down, the finding about the majority warns of it.
+  // This finding is "ok" even if a voter is down, because `majorityFinding` warns about that.
   return [ok(FAULT_TOLERANCE, text)];
 }
 
 /**
- * Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in
- * an overview.
+ * Returns true if a started member's state can't be learned: the member has no gateway of its own to query,
+ * and no cluster overview lists it.
  */
 function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
@@ -187,10 +193,10 @@ function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMem
 }
 
 /** Returns the findings that only a request to the member's client address can reveal. */
-function clientAddressFindings(examined: ExaminedMember): Finding[] {
-  const { member, status, failure, overviewEntry } = examined;
+function clientAddressFindings(examinedMember: ExaminedMember): Finding[] {
+  const { member, status, failure, overviewEntry } = examinedMember;
   const { name } = member;
-  if (cannotBeQueried(examined)) return [ok(name, "it has no client address to ask")];
+  if (cannotBeQueried(examinedMember)) return [ok(name, "it has no client address to ask")];
   // `findProblems` already reports a member that is out of service.
   if (overviewEntry ? !isUp(overviewEntry) : name === "" || status?.leaderId === 0n) return [];
   if (failure === undefined)
@@ -213,17 +219,20 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
   return [warning(name, advice)];
 }
 
-/** Returns the "ok" findings of a member. `diagnose` drops them if their subject also has a problem. */
+/**
+ * Returns the "ok" findings of a member. `diagnose` drops an "ok" finding if there is a problem with the same
+ * subject.
+ */
 function healthyFindings(
   { name, role, isSpare, isStandby, site = "", state }: MemberOverview,
   standbySites: readonly string[],
 ): Finding[] {
   if (state === undefined) return [];
-  const spare = standbySites.includes(site) ? "spare that replaces no voter until its site votes" : "spare";
+  const spareText = standbySites.includes(site) ? "spare that replaces no voter until its site votes" : "spare";
   const roleText = {
     leader: "leads",
     follower: "follows",
-    learner: `follows as a ${isSpare ? spare : isStandby ? "standby" : "learner"}`,
+    learner: `follows as a ${isSpare ? spareText : isStandby ? "standby" : "learner"}`,
   }[role];
   const memory = state.machine?.memory;
   return [
@@ -236,15 +245,15 @@ function healthyFindings(
 }
 
 /**
- * Returns "ok" findings that list the running instances of each separate service, and the credentials that
- * don't need renewal yet.
+ * Returns two kinds of "ok" findings: the running instances of each service that is deployed as a separate
+ * process, and the credentials that don't need renewal yet.
  */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
-  const kinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
-  const running = services.filter(({ kind, silentSince }) => kinds.has(kind) && silentSince === undefined);
+  const separateServiceKinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
+  const runningInstances = services.filter(({ kind, silentSince }) => separateServiceKinds.has(kind) && silentSince === undefined);
   return [
-    ...[...Map.groupBy(running, ({ kind }) => kind)].map(([kind, instances]) =>
+    ...[...Map.groupBy(runningInstances, ({ kind }) => kind)].map(([kind, instances]) =>
       ok(`${kind}s`, `running: ${instances.map(({ name }) => name).join(", ")}`),
     ),
     ...credentials
@@ -258,9 +267,9 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
   ];
 }
 
-function backupFindings({ overview, backups, servesKubernetes: isOfKubernetes }: DiagnosisInput): Finding[] {
+function backupFindings({ overview, backups, servesKubernetes: isKubernetesStore }: DiagnosisInput): Finding[] {
   if (backups === undefined) return [];
-  if ("failure" in backups && isOfKubernetes === true)
+  if ("failure" in backups && isKubernetesStore === true)
     return [
       ok(
         "backups",
@@ -275,7 +284,7 @@ function backupFindings({ overview, backups, servesKubernetes: isOfKubernetes }:
       }),
     ];
   const problems = backupProblems(backups);
-  // `findProblems` has listed the problems of an overview.
+  // If the overview includes the backup status, `findProblems` has already reported these problems.
   if (problems.length > 0) return overview?.details?.backups ? [] : problems;
   const texts = [`the last one has revision ${backups.last?.revision}`, backupLagText(backups) ?? []].flat();
   return [ok("backups", texts.join(", and "))];

@@ -39,8 +39,11 @@ import {
 import { securityFindings, checkServedCertificates } from "./security";
 
 /** The responses of the member that this command is connected to, and of the other members. */
-interface Survey {
-  /** The status of the connected member. Missing while the home member of a separate gateway is down. */
+interface ClusterResponses {
+  /**
+   * The status of the member that this command is connected to. A standalone gateway reports the status of
+   * one assigned member (its home member), so the status is missing while that member is down.
+   */
   readonly status: MemberStatus | undefined;
   /** The cluster overview. etcd has none. */
   readonly overview: Overview | undefined;
@@ -59,11 +62,11 @@ export function doctorCommand(): Command {
         // A leader that has just lost its quorum still reports itself as leader, but serves no other request.
         const hasLeader =
           status?.leaderId !== 0n && (overview === undefined || getRemedyContext(overview).hasLeader);
-        const listed = hasLeader ? await client.members() : undefined;
-        const probes = await probeMembers(listed ?? overview?.members ?? [], flags, overview);
-        const survey = { status, overview, probes };
-        const [clusterFindings, splitBrain, keptWrites] = await Promise.all([
-          listed ? examine(client, listed, survey, flags, connection) : leaderlessFindings(survey),
+        const listedMembers = hasLeader ? await client.members() : undefined;
+        const probes = await probeMembers(listedMembers ?? overview?.members ?? [], flags, overview);
+        const responses = { status, overview, probes };
+        const [clusterFindings, splitBrain, keptWriteWarnings] = await Promise.all([
+          listedMembers ? examineCluster(client, listedMembers, responses, flags, connection) : leaderlessFindings(responses),
           status &&
             splitBrainProblem({ status, overview }, probes, (url) =>
               url === undefined ? fetchOverview(client) : fetchOverviewAt(url, flags),
@@ -76,7 +79,7 @@ export function doctorCommand(): Command {
         return [
           ...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]),
           ...clusterFindings,
-          ...keptWrites,
+          ...keptWriteWarnings,
         ];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
@@ -94,8 +97,9 @@ async function fetchOverview(client: QuorateClient): Promise<Overview | undefine
 }
 
 /**
- * Queries each member's status at its client addresses. If there are several `--endpoints`, they are queried
- * too, because a second cluster may list only its own members.
+ * Queries each member's status at its client addresses. If `--endpoints` lists several addresses, those are
+ * queried too: after a split brain, one of them may belong to a second cluster that the member list doesn't
+ * show.
  */
 function probeMembers(
   members: readonly Pick<Member, "clientUrls">[],
@@ -111,10 +115,10 @@ function probeMembers(
 }
 
 /**
- * Returns the findings for a connected member that sees no leader. The other members may have one. Then
- * nothing is wrong with them, and `quorate recover` would cause a split brain.
+ * Returns the findings for the case that the connected member sees no leader. The other members may still
+ * have a leader. Then only this member is cut off, and running `quorate recover` would cause a split brain.
  */
-function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Finding[] {
+function leaderlessFindings({ status: ownStatus, overview, probes }: ClusterResponses): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
   const { hasLeader } = getRemedyContext(overview);
   const membersWithLeader = overview.members.filter(({ role, state, clientUrls }) => {
@@ -133,31 +137,31 @@ function leaderlessFindings({ status: ownStatus, overview, probes }: Survey): Fi
       ...(hasLeader ? findProblems(overview) : machineProblems(overview)),
     ];
   if (overview.isWithoutBroker === true) return findProblems(overview);
-  const copy = leaderlessCopyProblem(overview.members);
-  const cause = noLeaderProblem(overview.members);
-  const others = findProblems(overview).filter(({ subject }) => subject !== cause.subject);
-  return [...(copy ? [copy] : []), cause, ...others];
+  const dataCopyProblem = leaderlessCopyProblem(overview.members);
+  const rootCause = noLeaderProblem(overview.members);
+  const otherProblems = findProblems(overview).filter(({ subject }) => subject !== rootCause.subject);
+  return [...(dataCopyProblem ? [dataCopyProblem] : []), rootCause, ...otherProblems];
 }
 
-async function examine(
+async function examineCluster(
   client: QuorateClient,
-  listed: readonly Member[],
-  survey: Survey,
+  listedMembers: readonly Member[],
+  responses: ClusterResponses,
   flags: OutputFlags,
   connection: ConnectionInfo,
 ): Promise<Finding[]> {
-  const { overview } = survey;
-  const members = listed.map((member) => examineMember(member, survey));
+  const { overview } = responses;
+  const members = listedMembers.map((member) => examineMember(member, responses));
   const [alarms, backups, topologyAdvice] = await Promise.all([
     overview ? [] : client.alarms(),
     overview?.details?.backups ?? fetchBackupStatus(flags, connection),
-    clusterAdvice(listed, connection, survey.status),
+    clusterAdvice(listedMembers, connection, responses.status),
   ]);
   // Several raft-nodes may advertise one gateway.
   const urls = [
     ...new Set(members.flatMap(({ member, failure }) => (failure === undefined ? member.clientUrls : []))),
   ];
-  const [clocks, certificates, pings] = await Promise.all([
+  const [clockFindings, certificateFindings, pingFindings] = await Promise.all([
     checkClocks(urls),
     checkServedCertificates(
       urls.filter((url) => !lacksClientCertificate(url, flags, overview)),
@@ -171,14 +175,15 @@ async function examine(
           connection.servers.length === 0 ? [] : measurePings(flags),
         ),
   ]);
-  // Only root gets the quotas with the overview. Other users may list some quotas.
-  const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
+  // The overview includes quotas only for root. For other users, list the quotas that they may see.
+  const quotaFindings = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
   const security = securityFindings({
     hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,
-    // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only
-    // it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer
-    // URL, even if `member add` has listed one for it.
+    // The members that are expected to have a gateway with the member's name. These are the `quorate member`
+    // processes, which are recognized by their HTTP or Unix peer URLs. A member that is down is skipped,
+    // because it has its own finding. A raft-node is skipped too: it reports no peer URL in the overview,
+    // even if `member add` listed a URL for it.
     memberNames: members
       .filter(
         ({ overviewEntry }) =>
@@ -198,15 +203,15 @@ async function examine(
       backups,
       servesKubernetes: backups !== undefined && "failure" in backups && (await servesKubernetes(client)),
       topologyAdvice,
-      otherFindings: [...clocks, ...certificates, ...quotas, ...pings],
+      otherFindings: [...clockFindings, ...certificateFindings, ...quotaFindings, ...pingFindings],
     }),
     ...security,
   ];
 }
 
 /**
- * Returns true if the store has a key that every Kubernetes API server writes. For a user who may not read
- * that key, it returns false.
+ * Returns true if the store has a key that every Kubernetes API server writes. Returns false if this user may
+ * not read that key.
  */
 function servesKubernetes(client: QuorateClient): Promise<boolean> {
   return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
@@ -227,22 +232,19 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
   }
 }
 
-function examineMember(member: Member, { probes, status: ownStatus, overview }: Survey): ExaminedMember {
+function examineMember(member: Member, { probes, status: ownStatus, overview }: ClusterResponses): ExaminedMember {
   const { status, failure, needsTlsFiles } = probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
-  // A gateway without a home member answers for the leader.
-  const isOwn = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
+  // A gateway that isn't assigned to a member reports the leader's status, so check whose status this is.
+  const isStatusOfThisMember = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;
   const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
   if (needsTlsFiles === true && overviewEntry !== undefined)
     return { member, status, failure: undefined, overviewEntry };
-  return { member, status: isOwn ? status : undefined, failure, overviewEntry };
+  return { member, status: isStatusOfThisMember ? status : undefined, failure, overviewEntry };
 }
 
 /**
  * Returns the backup agent's status, or why there is none. Returns `undefined` if no broker is known, and for
  * a development cluster, which needs no backups.
- *
- * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which
- *   needs no backups.
  */
 async function fetchBackupStatus(
   flags: OutputFlags,
@@ -252,8 +254,8 @@ async function fetchBackupStatus(
   const isInstalled = findInstallation(flags) !== undefined;
   if (connection.servers.length === 0 && !isInstalled) return undefined;
   try {
-    await using agents = await BrokerConnection.open(flags);
-    return await agents.status();
+    await using brokerConnection = await BrokerConnection.open(flags);
+    return await brokerConnection.status();
   } catch (error) {
     if (isInstalled && error instanceof NoAgentError)
       return {

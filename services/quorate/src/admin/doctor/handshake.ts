@@ -25,7 +25,7 @@ export async function probeTls(
   try {
     dialer = new TlsDialer({ files, expects }, {});
   } catch (error) {
-    if (error instanceof TlsFilesError) return undefined; // the member's own finding names the file
+    if (error instanceof TlsFilesError) return undefined; // the finding about the member already names the bad file
     throw error;
   }
   const { host } = parseListenUrl(url);

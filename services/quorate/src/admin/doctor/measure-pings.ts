@@ -10,11 +10,11 @@ import { PING_INTERVAL_MS_MAX } from "./broker-pings";
  */
 export async function measurePings(connectionFlags: ConnectionFlags): Promise<PingInterval[]> {
   const address = await resolveClusterAddress(connectionFlags);
-  const measure = (server: string): Promise<PingInterval | undefined> =>
+  const measureAtBroker = (server: string): Promise<PingInterval | undefined> =>
     withDiscoveredLogin(address, ({ flags }) => {
       const { login: _, ...access } = brokerAccess({ ...flags, natsUrl: [server] });
       return measurePingInterval({ ...access, name: "quorate-cli" }, PING_INTERVAL_MS_MAX, systemClock);
     }).catch(() => undefined);
-  const measured = await Promise.all(address.servers.split(",").map(measure));
-  return measured.filter((interval) => interval !== undefined);
+  const pingIntervals = await Promise.all(address.servers.split(",").map(measureAtBroker));
+  return pingIntervals.filter((interval) => interval !== undefined);
 }

@@ -16,15 +16,15 @@ export interface StatusProbe {
   /** Why there is no status. */
   readonly failure: string | undefined;
   /**
-   * True if the address uses TLS, and the user has given no CA or no client certificate for it. That isn't a
-   * fault of the member.
+   * True if the address uses TLS, and the user gave no CA or no client certificate. The failure is then not
+   * the member's fault.
    */
   readonly needsTlsFiles?: boolean;
 }
 
 /**
- * Returns true if a handshake at `url` would fail for lack of a client certificate, and leave a warning in
- * the member's log. The overview is then used for that member instead.
+ * Returns true if a TLS handshake at `url` would fail because the user gave no client certificate. Such a
+ * handshake would put a warning in the member's log, so the caller relies on the cluster overview instead.
  */
 export function lacksClientCertificate(
   url: string,
@@ -51,8 +51,8 @@ export async function probeStatus(
 ): Promise<StatusProbe> {
   if (lacksClientCertificate(url, flags, overview))
     return { url, status: undefined, failure: `${url} demands a client certificate`, needsTlsFiles: true };
-  const untrusted = await whyUntrusted(url, flags);
-  if (untrusted !== undefined) return { url, status: undefined, failure: untrusted, needsTlsFiles: true };
+  const untrustedReason = await describeUntrustedCertificate(url, flags);
+  if (untrustedReason !== undefined) return { url, status: undefined, failure: untrustedReason, needsTlsFiles: true };
   try {
     return { url, status: await withClientAt(url, flags, (client) => client.status()), failure: undefined };
   } catch (error) {
@@ -66,7 +66,7 @@ export async function probeStatus(
  * Returns an explanation if the member's certificate is from a private CA, and the user hasn't given
  * `--cacert`.
  */
-async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
+async function describeUntrustedCertificate(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
   const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
   for (const url of urls.split(",")) {
@@ -92,32 +92,33 @@ const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
  * Detects a split brain: returns a problem if the responses come from more than one cluster.
  *
  * @param connected The responses of the connected member.
- * @param overviewOf Fetches the overview at a URL, or without a URL from the connected member.
+ * @param requestOverview Fetches the cluster overview from a URL. Without a URL, it asks the connected
+ *   member.
  */
 export async function splitBrainProblem(
   connected: { readonly status: MemberStatus; readonly overview: Overview | undefined },
   probes: readonly StatusProbe[],
-  overviewOf: (url?: string) => Promise<Overview | undefined>,
+  requestOverview: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
   const { clusterId, leaderId, term } = connected.status;
-  const ownCopy = runningCopy(connected.status, connected.overview);
-  const ownLeader = leaderWithMajority(connected.overview);
+  const connectedMemberData = runningCopy(connected.status, connected.overview);
+  const connectedClusterLeader = leaderWithMajority(connected.overview);
   const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
-    // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in
-    // another cluster.
+    // Skip fetching the overview, which is expensive: a member with the same leader and term is very unlikely
+    // to be in another cluster.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
-    const overview = await overviewOf(url);
-    const copy = runningCopy(status, overview);
-    if (!isSameCluster(copy.lineage, ownCopy.lineage))
-      return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(copy, ownCopy)]}`;
-    // Two clusters can have the same identity: if all disks were cloned, or if their lineages have no nonce.
-    // A second leader proves a split brain only if it has a majority, because a deposed leader takes a moment
-    // to notice.
+    const overview = await requestOverview(url);
+    const probedMemberData = runningCopy(status, overview);
+    if (!isSameCluster(probedMemberData.lineage, connectedMemberData.lineage))
+      return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(probedMemberData, connectedMemberData)]}`;
+    // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no
+    // random nonce. So also look for a second leader. That leader proves a split brain only if it has a
+    // majority, because a deposed leader takes a moment to step down.
     const leader = leaderWithMajority(overview);
-    if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;
-    const isOwnLeaderUnchanged = leaderWithMajority(await overviewOf()) === ownLeader;
+    if (connectedClusterLeader === undefined || leader === undefined || leader === connectedClusterLeader) return undefined;
+    const isOwnLeaderUnchanged = leaderWithMajority(await requestOverview()) === connectedClusterLeader;
     return isOwnLeaderUnchanged ? `${url} has another leader, with a majority of its own` : undefined;
   };
   const text = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
@@ -127,8 +128,8 @@ export async function splitBrainProblem(
 }
 
 /**
- * Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself,
- * but the cluster's event timeline may have them.
+ * Returns a warning for each unresponsive member that holds quarantined writes which the cluster lacks. Such
+ * a member cannot report those writes itself, so they are looked up in the event timeline.
  */
 export async function keptWritesFindings(
   client: Pick<QuorateClient, "inspection">,
@@ -136,7 +137,7 @@ export async function keptWritesFindings(
 ): Promise<Finding[]> {
   const unresponsive = overview?.members.filter(({ state }) => state === undefined) ?? [];
   if (unresponsive.length === 0) return [];
-  // The other findings matter more, so they don't depend on this response.
+  // Ignore a failure of this request, so that the more important findings are still printed.
   const events = (await client.inspection.events().catch(() => undefined))?.events ?? [];
   return unresponsive
     .flatMap(
@@ -155,6 +156,6 @@ function withClientAt<T>(
   flags: ConnectionFlags,
   action: (client: QuorateClient) => Promise<T>,
 ): Promise<T> {
-  const { natsUrl: _, cluster: _cluster, dataDir: _dir, ...others } = flags;
-  return withClient({ ...others, endpoints: url, healthIsEnough: true }, action);
+  const { natsUrl: _, cluster: _cluster, dataDir: _dir, ...otherFlags } = flags;
+  return withClient({ ...otherFlags, endpoints: url, healthIsEnough: true }, action);
 }

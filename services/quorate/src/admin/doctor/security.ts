@@ -16,18 +16,18 @@ export interface SecurityInput {
   readonly lastBackup: BackupFacts["last"];
 }
 
-const SUBJECT = "security";
+const FINDING_SUBJECT = "security";
 
 /** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityInput): Finding[] {
   const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
-  // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own
-  // audit log.
-  const trustsCertificates =
+  // If every client needs a certificate, etcd user authentication is optional. Kubernetes works this way, and
+  // keeps its own audit log.
+  const reliesOnClientCertificates =
     hasUsers === false &&
     gatewaySettings.length > 0 &&
     gatewaySettings.every(({ openAddresses }) => openAddresses.every(({ isFor }) => isFor !== "clients"));
-  const unaudited = gatewaySettings.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
+  const gatewaysWithoutAuditLog = gatewaySettings.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
   const advice = [
     ...gatewaySettings.flatMap(({ name, openAddresses }) =>
       openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
@@ -35,23 +35,23 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     ...gatewaySettings.flatMap(({ name, weaknesses }) =>
       weaknesses.map(({ url, text, remedy }) => ({ text: `${url} of ${name} is open: ${text}`, remedy })),
     ),
-    ...(trustsCertificates ? [] : [usersAdvice(hasUsers), auditAdvice(unaudited)]),
+    ...(reliesOnClientCertificates ? [] : [authenticationAdvice(hasUsers), auditAdvice(gatewaysWithoutAuditLog)]),
     lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
-    ...oldPrograms(
+    ...outdatedVersionAdvice(
       "node",
       gatewaySettings.map(({ name, nodeVersion }) => [name, nodeVersion]),
     ),
-    ...oldPrograms(
+    ...outdatedVersionAdvice(
       "nats-server",
       gatewaySettings.map(({ name, brokerVersion }) => [name, brokerVersion]),
     ),
-    uncheckedAdvice(gateways, memberNames),
+    skippedChecksAdvice(gateways, memberNames),
   ].filter((item) => item !== undefined);
-  if (advice.length > 0) return advice.map((item) => warning(SUBJECT, item));
-  const rights = trustsCertificates
+  if (advice.length > 0) return advice.map((item) => warning(FINDING_SUBJECT, item));
+  const accessControlText = reliesOnClientCertificates
     ? "every client with a certificate may do everything"
     : "users and the audit log are on";
-  return [ok(SUBJECT, `no address is open, ${rights}, and the programs are current`)];
+  return [ok(FINDING_SUBJECT, `no address is open, ${accessControlText}, and the programs are current`)];
 }
 
 const UNENCRYPTED_BACKUPS: Advice = {
@@ -62,28 +62,28 @@ const UNENCRYPTED_BACKUPS: Advice = {
 function addressAdvice(
   name: string,
   { url, isFor }: OpenAddressFacts,
-  hasUsers: boolean,
+  isAuthEnabled: boolean,
 ): Advice | undefined {
-  const who = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
-  const openAdvice = (capability: string, remedy: string): Advice => ({
-    text: `${url} of ${name} is open: ${who} can ${capability}`,
+  const audienceText = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
+  const openAddressAdvice = (capability: string, remedy: string): Advice => ({
+    text: `${url} of ${name} is open: ${audienceText} can ${capability}`,
     remedy,
   });
   if (isFor === "members")
-    return openAdvice(
+    return openAddressAdvice(
       "act as a member",
       "Require mTLS between members: --peer-trusted-ca-file and https://.",
     );
   if (isFor === "metrics")
     return isLocalUrl(url)
       ? undefined
-      : openAdvice(
-          hasUsers ? "read metrics" : "read metrics, with prefixes of keys",
+      : openAddressAdvice(
+          isAuthEnabled ? "read metrics" : "read metrics, with prefixes of keys",
           "Use a firewall, or https:// with --trusted-ca-file.",
         );
   const scheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
-  if (!hasUsers)
-    return openAdvice(
+  if (!isAuthEnabled)
+    return openAddressAdvice(
       "read and write all keys",
       `Require mTLS (${scheme} and --trusted-ca-file), or turn on authentication.`,
     );
@@ -94,8 +94,8 @@ function addressAdvice(
   };
 }
 
-function usersAdvice(hasUsers: boolean | undefined): Advice | undefined {
-  if (hasUsers !== false) return undefined;
+function authenticationAdvice(isAuthEnabled: boolean | undefined): Advice | undefined {
+  if (isAuthEnabled !== false) return undefined;
   return {
     text: "authentication is off, so every client that connects may do everything",
     remedy:
@@ -111,31 +111,31 @@ function auditAdvice(names: readonly string[]): Advice | undefined {
   };
 }
 
-/** Returns one warning for each old version. */
-function oldPrograms(
+/** Returns one warning for each outdated version of Node.js or nats-server that a gateway reports. */
+function outdatedVersionAdvice(
   program: "node" | "nats-server",
   versions: readonly (readonly [name: string, version: string | undefined])[],
 ): (Advice | undefined)[] {
-  return [...Map.groupBy(versions, ([, version]) => version)].map(([version, users]) => {
+  return [...Map.groupBy(versions, ([, version]) => version)].map(([version, gatewaysWithVersion]) => {
     const advice = version === undefined ? undefined : oldProgramAdvice(program, version);
-    return advice && { ...advice, text: `${users.map(([name]) => name).join(", ")}: ${advice.text}` };
+    return advice && { ...advice, text: `${gatewaysWithVersion.map(([name]) => name).join(", ")}: ${advice.text}` };
   });
 }
 
-function uncheckedAdvice(
+function skippedChecksAdvice(
   gateways: SecurityInput["gateways"],
   memberNames: readonly string[],
 ): Advice | undefined {
-  const notExamined = "addresses, audit logs and programs were not examined";
+  const notExaminedText = "addresses, audit logs and programs were not examined";
   if (gateways === undefined)
     return {
-      text: notExamined,
+      text: notExaminedText,
       remedy: "Quorate tells them only to a user with the role root: give such a --user.",
     };
-  const unreported = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
-  if (unreported.length === 0 && gateways.length > 0) return undefined;
+  const membersWithoutReport = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
+  if (membersWithoutReport.length === 0 && gateways.length > 0) return undefined;
   return {
-    text: unreported.length === 0 ? notExamined : `${notExamined} on ${unreported.join(", ")}`,
+    text: membersWithoutReport.length === 0 ? notExaminedText : `${notExaminedText} on ${membersWithoutReport.join(", ")}`,
     remedy: "Gateways tell them a second after their start. A raft-node without a gateway tells none.",
   };
 }

@@ -101,8 +101,8 @@ async function exportTo(
   await using file = await OutputFile.create(flags.output, { replace: flags.force === true });
   const { keys, leases, revision } = await writeExport(file);
   await file.finish();
-  const sentence = `Exported ${keys} keys and ${leases} leases as of revision ${revision} to ${flags.output}.`;
-  process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
+  const summaryText = `Exported ${keys} keys and ${leases} leases as of revision ${revision} to ${flags.output}.`;
+  process.stdout.write(renderCounts(summaryText, { keys, leases, revision }, format));
 }
 
 async function exportKeys(
@@ -120,35 +120,36 @@ async function exportKeys(
     hash.update(text);
     await output.write(text);
   };
-  const leases = new Set<bigint>();
+  const writtenLeases = new Set<bigint>();
   const progress = new ProgressLine(process.stderr);
   let revision = 0;
-  let keys = 0;
-  let total = 0;
+  let exportedKeyCount = 0;
+  let totalKeyCount = 0;
   for await (const page of keyPages(client, request.range, request.revision)) {
     if (revision === 0) {
-      ({ revision, remainingKeys: total } = page);
+      ({ revision, remainingKeys: totalKeyCount } = page);
       const { range, users, quotas } = request;
-      if (range.end === undefined && total === 0)
+      if (range.end === undefined && totalKeyCount === 0)
         throw new CommandError("That key doesn't exist. For all keys that begin with it, add --prefix.");
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
       await write(encodeHeader(header));
       if (users !== undefined) await write(encodeUsers(users));
       await write(quotas.map(encodeQuota).join(""));
     }
-    await write(await encodePage(client, page, leases));
-    keys += page.keyValues.length;
-    progress.add("exported", page.keyValues.length, total);
+    await write(await encodePage(client, page, writtenLeases));
+    exportedKeyCount += page.keyValues.length;
+    progress.add("exported", page.keyValues.length, totalKeyCount);
   }
   progress.end();
-  await output.write(encodeTrailer({ keys, leases: leases.size, sha256: hash.digest("hex") }));
-  return { revision, keys, leases: leases.size };
+  await output.write(encodeTrailer({ keys: exportedKeyCount, leases: writtenLeases.size, sha256: hash.digest("hex") }));
+  return { revision, keys: exportedKeyCount, leases: writtenLeases.size };
 }
 
 /**
- * Encodes a page of keys, after the leases that no earlier page had.
+ * Encodes a page of keys. Lines for the leases that no earlier page used come before the keys.
  *
- * @param writtenLeases Leases of earlier pages; those of this page are added.
+ * @param writtenLeases The ids of the leases that are already written. This page's new leases are added to
+ *   the set.
  */
 async function encodePage(
   client: QuorateClient,

@@ -18,12 +18,12 @@ export const EXPORT_FORMAT = "quorate-export";
 export const EXPORT_VERSION = 3;
 
 /**
- * The maximum length of a line. Key and value come from a request of up to 1.5 MiB, and grow by base64 or by
- * JSON's escapes.
+ * The maximum length of a line in an export. A key and its value come from a request of up to 1.5 MiB, but
+ * base64 or JSON escapes make them longer.
  */
 export const EXPORT_LINE_BYTES_MAX = 16 * 1024 * 1024;
 
-const id = z.string().transform((text, context) => {
+const hexIdSchema = z.string().transform((text, context) => {
   try {
     return parseHexId(text);
   } catch {
@@ -31,63 +31,66 @@ const id = z.string().transform((text, context) => {
     return z.NEVER;
   }
 });
-const count = z.int().nonnegative();
-const base64Bytes = z.base64().transform((text) => Uint8Array.fromBase64(text));
-const text = z
+const countSchema = z.int().nonnegative();
+const base64BytesSchema = z.base64().transform((text) => Uint8Array.fromBase64(text));
+const utf8BytesSchema = z
   .string("must be text in quotes")
   .refine((value) => value.isWellFormed(), "has half of a character")
   .transform((value) => new Uint8Array(Buffer.from(value)));
 
-const header = z.object({
+const headerSchema = z.object({
   format: z.literal(EXPORT_FORMAT),
   version: z.int(),
-  cluster: id,
-  revision: count,
+  cluster: hexIdSchema,
+  revision: countSchema,
   time: z.string(),
 });
-const lease = z.object({
-  lease: id,
+const leaseSchema = z.object({
+  lease: hexIdSchema,
   /** Granted TTL in whole seconds; 0 if the lease ended during the export. */
-  grantedTtl: count,
-  remainingTtl: count,
+  grantedTtl: countSchema,
+  remainingTtl: countSchema,
 });
-const keyAndValue = {
-  key: text.optional(),
-  keyBase64: base64Bytes.optional(),
-  value: text.optional(),
-  valueBase64: base64Bytes.optional(),
+const keyAndValueFields = {
+  key: utf8BytesSchema.optional(),
+  keyBase64: base64BytesSchema.optional(),
+  value: utf8BytesSchema.optional(),
+  valueBase64: base64BytesSchema.optional(),
 };
-const history = { createRevision: count, modRevision: count, version: count };
+const revisionFields = { createRevision: countSchema, modRevision: countSchema, version: countSchema };
 
-const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).transform((line, context) => {
-  const name = line.key ?? line.keyBase64;
+const keyLineSchema = z.object({ ...keyAndValueFields, ...revisionFields, lease: hexIdSchema.optional() }).transform((line, context) => {
+  const keyBytes = line.key ?? line.keyBase64;
   const value = line.value ?? line.valueBase64;
-  if (name === undefined || value === undefined || name.length === 0) {
+  if (keyBytes === undefined || value === undefined || keyBytes.length === 0) {
     context.addIssue("has no key or no value");
     return z.NEVER;
   }
-  const { createRevision, modRevision, version, lease: attachedTo = 0n } = line;
-  return { key: name, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, attachedTo) };
+  const { createRevision, modRevision, version, lease: leaseId = 0n } = line;
+  return { key: keyBytes, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, leaseId) };
 });
 /**
- * A key line that was written by hand, or copied from an export. An unknown field is rejected, and so is a
- * lease.
+ * The schema of a key line that was written by hand or copied from an export. Unknown fields are rejected,
+ * including `lease`.
  */
-const handwrittenKey = z
-  .strictObject({ ...keyAndValue, ...z.object(history).partial().shape })
+const handwrittenKeySchema = z
+  .strictObject({ ...keyAndValueFields, ...z.object(revisionFields).partial().shape })
   .transform((line, context) => {
-    const name = line.key ?? line.keyBase64;
+    const keyBytes = line.key ?? line.keyBase64;
     const value = line.value ?? line.valueBase64;
     const hasBothEncodings = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);
-    if (name?.length && value && !hasBothEncodings) return { key: name, value };
+    if (keyBytes?.length && value && !hasBothEncodings) return { key: keyBytes, value };
     context.addIssue("needs one key that isn't empty, and one value");
     return z.NEVER;
   });
-const bytes = z.hex().transform((value): Uint8Array => new Uint8Array(Buffer.from(value, "hex")));
-const users = z.object({
+const hexBytesSchema = z.hex().transform((value): Uint8Array => new Uint8Array(Buffer.from(value, "hex")));
+const usersSchema = z.object({
   /** Whether authentication was enabled. */
   authentication: z.boolean(),
-  /** True if the source reported password hashes. Then a user without a hash had no password there. */
+  /**
+   * True if the exported cluster reported password hashes, which etcd doesn't. If so, a user without a hash
+   * really had no password.
+   */
   knowsPasswords: z.boolean().optional(),
   users: z.array(
     z.object({ name: z.string(), passwordHash: z.string().optional(), roles: z.array(z.string()) }),
@@ -95,34 +98,37 @@ const users = z.object({
   roles: z.array(
     z.object({
       name: z.string(),
-      /** Keys are in hexadecimal. Without `end`: one key. An empty `end`: there is no upper end. */
+      /**
+       * The keys are in hexadecimal. A permission without `end` covers one key. An empty `end` means that the
+       * range has no upper bound.
+       */
       permissions: z.array(
-        z.object({ access: z.enum(["read", "write", "readwrite"]), start: bytes, end: bytes.optional() }),
+        z.object({ access: z.enum(["read", "write", "readwrite"]), start: hexBytesSchema, end: hexBytesSchema.optional() }),
       ),
     }),
   ),
 });
-const limit = z.int().positive().optional();
-/** A quota line. Its prefix is in hexadecimal. */
-const quota = z.object({
-  quota: z.union([z.strictObject({ prefix: bytes }), z.strictObject({ user: z.string() })]),
+const quotaLimitSchema = z.int().positive().optional();
+/** The schema of a quota line. The key prefix is in hexadecimal. */
+const quotaSchema = z.object({
+  quota: z.union([z.strictObject({ prefix: hexBytesSchema }), z.strictObject({ user: z.string() })]),
   limits: z.strictObject({
-    bytes: limit,
-    keys: limit,
-    historyBytes: limit,
-    writeRate: limit,
-    requestRate: limit,
-    leases: limit,
-    watchers: limit,
+    bytes: quotaLimitSchema,
+    keys: quotaLimitSchema,
+    historyBytes: quotaLimitSchema,
+    writeRate: quotaLimitSchema,
+    requestRate: quotaLimitSchema,
+    leases: quotaLimitSchema,
+    watchers: quotaLimitSchema,
   }),
 });
-const anyLine = z.looseObject({});
-const trailer = z.object({ keys: count, leases: count, sha256: z.hash("sha256") });
+const anyLineSchema = z.looseObject({});
+const trailerSchema = z.object({ keys: countSchema, leases: countSchema, sha256: z.hash("sha256") });
 
-export type ExportHeader = z.infer<typeof header>;
-export type ExportedUsers = z.infer<typeof users>;
-export type ExportedQuota = z.infer<typeof quota>;
-export type ExportTrailer = z.infer<typeof trailer>;
+export type ExportHeader = z.infer<typeof headerSchema>;
+export type ExportedUsers = z.infer<typeof usersSchema>;
+export type ExportedQuota = z.infer<typeof quotaSchema>;
+export type ExportTrailer = z.infer<typeof trailerSchema>;
 
 export interface ExportedLease {
   readonly id: bigint;
@@ -175,8 +181,8 @@ export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedL
 }
 
 /**
- * Writes keys and values as text if they are valid UTF-8, so that people and tools can read them, else in
- * base64.
+ * Encodes a key line. The key and the value are each written as text if they are valid UTF-8, so that people
+ * and tools can read them. Otherwise they are written in base64.
  */
 export function encodeKey(kv: KeyValueFields): string {
   const { createRevision, modRevision, version } = kv;
@@ -195,39 +201,39 @@ export function encodeTrailer({ keys, leases, sha256 }: ExportTrailer): string {
 }
 
 /**
- * Decodes the first line.
+ * Decodes the header, which is the first line of an export.
  *
  * @throws {SyntaxError} The line is not JSON.
- * @throws {z.ZodError} It is not a header.
+ * @throws {z.ZodError} The line is not a header.
  */
 export function decodeHeader(line: string): ExportHeader {
-  return header.parse(JSON.parse(line));
+  return headerSchema.parse(JSON.parse(line));
 }
 
 /**
- * Decodes any line after the first.
+ * Decodes any line of an export after the header.
  *
  * @throws {SyntaxError} The line is not JSON.
- * @throws {z.ZodError} It is not a line of an export.
+ * @throws {z.ZodError} The line matches no known kind of line.
  */
 export function decodeLine(line: string): ExportLine {
-  const json = anyLine.parse(JSON.parse(line));
-  if ("sha256" in json) return { kind: "trailer", trailer: trailer.parse(json) };
-  if ("authentication" in json) return { kind: "users", users: users.parse(json) };
-  if ("quota" in json) return { kind: "quota", quota: quota.parse(json) };
-  if (!("grantedTtl" in json)) return { kind: "key", key: key.parse(json) };
-  const { lease: leaseId, grantedTtl, remainingTtl } = lease.parse(json);
+  const json = anyLineSchema.parse(JSON.parse(line));
+  if ("sha256" in json) return { kind: "trailer", trailer: trailerSchema.parse(json) };
+  if ("authentication" in json) return { kind: "users", users: usersSchema.parse(json) };
+  if ("quota" in json) return { kind: "quota", quota: quotaSchema.parse(json) };
+  if (!("grantedTtl" in json)) return { kind: "key", key: keyLineSchema.parse(json) };
+  const { lease: leaseId, grantedTtl, remainingTtl } = leaseSchema.parse(json);
   return { kind: "lease", lease: { id: BigInt.asIntN(64, leaseId), grantedTtl, remainingTtl } };
 }
 
 /**
- * Decodes a line of a handwritten file.
+ * Decodes a line of a handwritten import file.
  *
  * @throws {SyntaxError} The line is not JSON.
- * @throws {z.ZodError} It is not a key with a value.
+ * @throws {z.ZodError} The line is not a key with a value.
  */
 export function decodeHandwrittenKey(line: string): Pick<KeyValueFields, "key" | "value"> {
-  return handwrittenKey.parse(JSON.parse(line));
+  return handwrittenKeySchema.parse(JSON.parse(line));
 }
 
 /**

@@ -11,7 +11,7 @@ import { CommandError } from "../../terminal/command-error";
 import { withRetries } from "../../connection/retries";
 
 export interface KeyPage {
-  /** The revision that is read. It is the same for all pages. */
+  /** The revision at which the keys are read. All pages have the same revision. */
   readonly revision: number;
   readonly clusterId: bigint;
   /** Number of remaining keys, including this page. */
@@ -20,9 +20,11 @@ export interface KeyPage {
 }
 
 const PAGE_KEYS_MAX = 1000;
-/** The size of the first page. It is small, because the size of the values is not known yet. */
+/**
+ * The number of keys in the first page. The number is small, because the size of the values is not known yet.
+ */
 const FIRST_PAGE_KEYS = 32;
-const PAGE_BYTES = 2 * 1024 * 1024;
+const TARGET_PAGE_BYTES = 2 * 1024 * 1024;
 
 /**
  * Reads the keys of a range at one revision, in pages of about 2 MiB.
@@ -38,15 +40,15 @@ export async function* keyPages(
   let remainingRange = range;
   let readRevision = revision;
   let limit = FIRST_PAGE_KEYS;
-  let hasStarted = false;
+  let hasSentFirstRequest = false;
   for (;;) {
     // The first request isn't retried, so that the user learns at once if the cluster can't be reached.
-    const page = hasStarted
+    const page = hasSentFirstRequest
       ? await withRetries((options) =>
           fetchPage(client, remainingRange, { ...options, revision: readRevision, limit }),
         )
       : await fetchPage(client, remainingRange, { revision: readRevision, limit });
-    hasStarted = true;
+    hasSentFirstRequest = true;
     if (page === undefined) {
       limit = Math.ceil(limit / 8);
       continue;
@@ -54,16 +56,16 @@ export async function* keyPages(
     const { header, keyValues, count: remainingKeys } = page;
     if (readRevision === 0) readRevision = page.revision;
     yield { revision: readRevision, clusterId: header.clusterId, remainingKeys, keyValues };
-    const last = keyValues.at(-1);
-    if (!page.more || last === undefined || remainingRange.end === undefined) return;
-    remainingRange = { start: successorOf(last.key), end: remainingRange.end };
+    const lastKeyValue = keyValues.at(-1);
+    if (!page.more || lastKeyValue === undefined || remainingRange.end === undefined) return;
+    remainingRange = { start: successorOf(lastKeyValue.key), end: remainingRange.end };
     limit = nextPageLimit(keyValues);
   }
 }
 
 function nextPageLimit(keyValues: readonly KeyValue[]): number {
   const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / (bytes + 1))));
+  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / (bytes + 1))));
 }
 
 /**

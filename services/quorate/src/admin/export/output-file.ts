@@ -10,8 +10,8 @@ export interface Output {
 }
 
 /**
- * A file that appears only when it is complete: it is written under another name, synced and then renamed.
- * Only its owner can read it.
+ * A file that appears only when it is complete. The data are written under a temporary name, synced and then
+ * renamed. Only the file's owner can read it.
  */
 export class OutputFile implements Output, AsyncDisposable {
   #isComplete = false;
@@ -29,9 +29,9 @@ export class OutputFile implements Output, AsyncDisposable {
   ): Promise<OutputFile> {
     if (!options.replace && existsSync(path))
       throw new CommandError(`${path} exists already. Choose another file, or replace it with --force.`);
-    const partial = `${path}.${process.pid}.partial`;
+    const partialPath = `${path}.${process.pid}.partial`;
     try {
-      return new OutputFile(path, partial, await open(partial, "w", 0o600));
+      return new OutputFile(path, partialPath, await open(partialPath, "w", 0o600));
     } catch (cause) {
       throw new CommandError(
         `Cannot write ${path}: ${describeFileError(cause, path)}. Choose another ${options.argument ?? "--output"}.`,

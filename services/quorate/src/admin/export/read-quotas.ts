@@ -3,12 +3,13 @@ import { withRetries } from "../../connection/retries";
 import type { ExportedQuota } from "./export-format";
 import { isQuorate } from "./server-kind";
 
-/** Reads all quotas. There are none if this user isn't root, or if the server is an etcd. */
+/** Reads all quotas. Returns an empty list if this user isn't root, or if the server is etcd. */
 export async function readQuotas(client: QuorateClient): Promise<ExportedQuota[]> {
   if (!(await isQuorate(client))) return [];
   const quotas = await withRetries((options) => client.quotas.list(undefined, options));
   try {
-    // Other users get only some of the quotas, without an error.
+    // A non-root user gets only some of the quotas, without an error. Listing the users is a test for root:
+    // it fails for everyone else.
     if (quotas.length > 0) await withRetries((options) => client.auth.users(options));
   } catch (error) {
     if (!(error instanceof AccessError) || error.reason !== "permission-denied") throw error;

@@ -12,9 +12,9 @@ import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 import { importedLease, type CurrentKey, type ImportedLease, type ImportSource } from "./import-source";
 
 /**
- * Reads the newest revision of an etcd database. The database has the changes in the order of revisions, so
- * they are read twice: first to find the last change of each key. That takes memory for every key, but not
- * for the values.
+ * The keys, leases and users of an etcd database at its newest revision. The database stores changes in
+ * revision order, so it is read twice. The first pass finds each key's last change, and the second pass
+ * yields those changes. Memory is needed for every key, but not for the values.
  */
 export class EtcdContents implements ImportSource {
   /** The newest revision in the database. */
@@ -22,18 +22,18 @@ export class EtcdContents implements ImportSource {
   readonly leases: readonly ImportedLease[];
   readonly users: ExportedUsers | undefined;
   readonly quotas: readonly ExportedQuota[];
-  /** Index of the last change of each existing key. */
+  /** For each existing key, the position of its last change in the database's sequence of changes. */
   readonly #lastChangeByKey = new Map<string, number>();
 
   /** @throws {CorruptDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
     let revision = 0;
-    let index = 0;
+    let changePosition = 0;
     for (const { main, isTombstone, stored } of etcdChanges(reader)) {
-      index += 1;
+      changePosition += 1;
       const key = binaryString(stored.key);
       if (isTombstone) this.#lastChangeByKey.delete(key);
-      else this.#lastChangeByKey.set(key, index);
+      else this.#lastChangeByKey.set(key, changePosition);
       revision = main;
     }
     this.revision = revision;
@@ -57,19 +57,20 @@ export class EtcdContents implements ImportSource {
    * @throws {CorruptDatabaseError}
    */
   *keys(): Generator<CurrentKey> {
-    const leases = new Set(this.leases.map(({ id }) => id));
-    let index = 0;
+    const leaseIds = new Set(this.leases.map(({ id }) => id));
+    let changePosition = 0;
     for (const { isTombstone, stored } of etcdChanges(this.reader)) {
-      index += 1;
-      if (isTombstone || this.#lastChangeByKey.get(binaryString(stored.key)) !== index) continue;
+      changePosition += 1;
+      if (isTombstone || this.#lastChangeByKey.get(binaryString(stored.key)) !== changePosition) continue;
       const lease = signedId(stored.lease);
-      // An attachment to an unknown lease is dropped, as in etcd.
-      yield { key: stored.key, value: stored.value, lease: leases.has(lease) ? lease : 0n };
+      // If the key's lease doesn't exist, the key is imported without a lease. etcd does the same when it
+      // loads a database.
+      yield { key: stored.key, value: stored.value, lease: leaseIds.has(lease) ? lease : 0n };
     }
   }
 }
 
-const ACCESS = { read: "read", write: "write", "read-write": "readwrite" } as const;
+const EXPORTED_ACCESS_NAMES = { read: "read", write: "write", "read-write": "readwrite" } as const;
 
 /**
  * Reads the users and roles of an etcd database.
@@ -82,15 +83,15 @@ function readEtcdUsers(reader: DatabaseReader): ExportedUsers | undefined {
   return {
     authentication: isEnabled,
     knowsPasswords: true,
-    users: [...users.values()].map(({ name, passwordHash, noPassword, roles: granted }) => ({
+    users: [...users.values()].map(({ name, passwordHash, noPassword, roles: grantedRoles }) => ({
       name,
-      roles: [...granted],
+      roles: [...grantedRoles],
       ...(noPassword ? {} : { passwordHash }),
     })),
     roles: [...roles.values()].map(({ name, permissions }) => ({
       name,
       permissions: permissions.map(({ access, key: start, rangeEnd: end }) => ({
-        access: ACCESS[access],
+        access: EXPORTED_ACCESS_NAMES[access],
         start,
         end,
       })),

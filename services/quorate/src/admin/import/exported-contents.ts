@@ -17,8 +17,8 @@ import { importedLease, type CurrentKey, type ImportedLease, type ImportSource }
 import type { InputFile } from "@quorate/etcd-data";
 
 /**
- * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes
- * memory for all leases and one line.
+ * The contents of a file from `quorate export`. The file is read twice: first to check it, then to yield its
+ * keys. Only the leases and one line at a time are held in memory.
  */
 export class ExportedContents implements ImportSource {
   readonly revision: number;
@@ -41,18 +41,18 @@ export class ExportedContents implements ImportSource {
     const hash = createHash("sha256");
     let header: ExportHeader | undefined;
     let trailer: ExportTrailer | undefined;
-    let previous: Uint8Array | undefined;
+    let previousKey: Uint8Array | undefined;
     let users: ExportedUsers | undefined;
-    let keys = 0;
-    for (const numbered of readNumberedLines(file)) {
-      const { number, text } = numbered;
+    let keyCount = 0;
+    for (const numberedLine of readNumberedLines(file)) {
+      const { number, text } = numberedLine;
       if (trailer !== undefined) throw this.#corruptionError(number, "something follows the last line");
       if (header === undefined) {
         header = this.#parseHeader(text);
         hash.update(`${text}\n`);
         continue;
       }
-      const line = this.#parseLine(numbered);
+      const line = this.#parseLine(numberedLine);
       if (line.kind === "trailer") {
         ({ trailer } = line);
         continue;
@@ -74,26 +74,26 @@ export class ExportedContents implements ImportSource {
       const { key, lease } = line.key;
       if (lease !== 0n && !leases.has(lease))
         throw this.#corruptionError(number, "its lease is missing before it");
-      if (previous !== undefined && compareBytes(previous, key) >= 0)
+      if (previousKey !== undefined && compareBytes(previousKey, key) >= 0)
         throw this.#corruptionError(number, "keys are not in order, or a key appears twice");
-      previous = key;
-      keys += 1;
+      previousKey = key;
+      keyCount += 1;
     }
     if (header === undefined || trailer === undefined)
       throw new CommandError(`${file.path} is cut short: its last line is missing. Nothing was imported`);
     if (options.checkHash)
-      this.#checkTrailer(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
+      this.#checkTrailer(trailer, { keys: keyCount, leases: leases.size, sha256: hash.digest("hex") });
     this.revision = header.revision;
     this.leases = [...leases.values()];
-    this.keyCount = keys;
+    this.keyCount = keyCount;
     this.users = users;
   }
 
   *keys(): Generator<CurrentKey> {
     const lines = readNumberedLines(this.file);
     lines.next(); // the header
-    for (const numbered of lines) {
-      const line = this.#parseLine(numbered);
+    for (const numberedLine of lines) {
+      const line = this.#parseLine(numberedLine);
       if (line.kind === "key") yield line.key satisfies KeyValueFields;
     }
   }
@@ -116,11 +116,11 @@ export class ExportedContents implements ImportSource {
     return header;
   }
 
-  #parseLine({ number, text, hasLineEnd: isEnded }: NumberedLine): ExportLine {
+  #parseLine({ number, text, hasLineEnd }: NumberedLine): ExportLine {
     try {
       return decodeLine(text);
     } catch (cause) {
-      if (!isEnded && cause instanceof SyntaxError)
+      if (!hasLineEnd && cause instanceof SyntaxError)
         throw new CommandError(
           `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
         );

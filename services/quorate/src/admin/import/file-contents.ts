@@ -26,17 +26,17 @@ export function openImportSource(
   file: InputFile,
   options: StaleFlags & { readonly checkHash: boolean },
 ): ImportSource {
-  // A pipe has no size, and can't be read twice.
+  // A size of 0 may also mean a pipe. A pipe is rejected, because the import reads the file twice.
   if (file.size === 0) throw unsupportedFileError(file, "empty, or a pipe");
-  const head = file.readAt(0, FILE_HEAD_BYTES);
-  const text = decodeTextFile(head).trimStart();
-  const kind = detectFileKind(head);
-  if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
-  // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a
-  // database itself.
+  const fileHead = file.readAt(0, FILE_HEAD_BYTES);
+  const text = decodeTextFile(fileHead).trimStart();
+  const kind = detectFileKind(fileHead);
+  if (kind === undefined && text.startsWith("{")) return openJsonLines(file, options);
+  // Check for an archive first. A tar archive may contain a database at the offset of bbolt's second meta
+  // page, and would then be mistaken for a database.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
-    return reportingCorruption(file.path, () => {
+    return withCorruptionErrors(file.path, () => {
       const reader = new DatabaseReader(file);
       refuseStaleDatabase(file, reader, options);
       return new EtcdContents(reader);
@@ -51,9 +51,9 @@ export function openImportSource(
   );
 }
 
-function jsonContents(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
-  const [first] = readNumberedLines(file);
-  const line = first?.text.trim() ?? "";
+function openJsonLines(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
+  const [firstLine] = readNumberedLines(file);
+  const line = firstLine?.text.trim() ?? "";
   if (/^\{\s*"header"\s*:/.test(line)) throw unsupportedFileError(file, "the output of `get -w json`");
   if (line === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
   const isExport = /[{,]\s*"format"\s*:/.test(line) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(line);
@@ -72,7 +72,7 @@ function unsupportedFileError({ path }: InputFile, kind: string): CommandError {
  *
  * @throws {CommandError} The file is corrupt.
  */
-function reportingCorruption<T>(path: string, read: () => T): T {
+function withCorruptionErrors<T>(path: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
@@ -81,7 +81,7 @@ function reportingCorruption<T>(path: string, read: () => T): T {
   }
 }
 
-const READ_BYTES = 1024 * 1024;
+const READ_CHUNK_BYTES = 1024 * 1024;
 
 /**
  * Checks the digest at the end of an etcd snapshot.
@@ -100,9 +100,9 @@ export function checkSnapshotDigest({
     );
   }
   const digest = createHash("sha256");
-  const end = size - SNAPSHOT_DIGEST_BYTES;
-  for (let offset = 0; offset < end; offset += READ_BYTES)
-    digest.update(readAt(offset, Math.min(READ_BYTES, end - offset)));
-  if (digest.digest("hex") !== bytesToHex(readAt(end, SNAPSHOT_DIGEST_BYTES)))
+  const digestOffset = size - SNAPSHOT_DIGEST_BYTES;
+  for (let offset = 0; offset < digestOffset; offset += READ_CHUNK_BYTES)
+    digest.update(readAt(offset, Math.min(READ_CHUNK_BYTES, digestOffset - offset)));
+  if (digest.digest("hex") !== bytesToHex(readAt(digestOffset, SNAPSHOT_DIGEST_BYTES)))
     throw new CommandError(`${path} is corrupt: its digest does not match its contents`);
 }

@@ -4,7 +4,7 @@ import { CommandError } from "../../terminal/command-error";
 import { EXPORT_LINE_BYTES_MAX } from "../export/export-format";
 import type { InputFile } from "@quorate/etcd-data";
 
-const READ_BYTES = 1024 * 1024;
+const READ_CHUNK_BYTES = 1024 * 1024;
 /**
  * Matches a line end. A CR at the end of a chunk doesn't count, because it may be the first half of a CRLF.
  */
@@ -26,9 +26,9 @@ export interface NumberedLine {
  */
 export function* readNumberedLines({ path, size, readAt }: InputFile): Generator<NumberedLine, void> {
   const decoder = new TextDecoder(detectTextEncoding(readAt(0, 2)), { fatal: true });
-  const decode = (offset: number): string => {
+  const decodeChunkAt = (offset: number): string => {
     try {
-      return decoder.decode(readAt(offset, Math.min(READ_BYTES, size - offset)), { stream: offset < size });
+      return decoder.decode(readAt(offset, Math.min(READ_CHUNK_BYTES, size - offset)), { stream: offset < size });
     } catch (cause) {
       const problem =
         offset < size ? "has bytes that are not text: save it as UTF-8" : "is cut short within a character";
@@ -36,21 +36,21 @@ export function* readNumberedLines({ path, size, readAt }: InputFile): Generator
     }
   };
   let partialLine = "";
-  let number = 0;
-  for (let offset = 0; offset < size; offset += READ_BYTES) {
-    const lines = (partialLine + decode(offset)).split(LINE_END);
+  let lineNumber = 0;
+  for (let offset = 0; offset < size; offset += READ_CHUNK_BYTES) {
+    const lines = (partialLine + decodeChunkAt(offset)).split(LINE_END);
     partialLine = lines.pop()!;
     for (const text of lines) {
-      number += 1;
-      if (text.trim() !== "") yield { number, text, hasLineEnd: true };
+      lineNumber += 1;
+      if (text.trim() !== "") yield { number: lineNumber, text, hasLineEnd: true };
     }
     if (partialLine.length > EXPORT_LINE_BYTES_MAX)
-      throw new CommandError(`${path} is not an export: line ${number + 1} is too long`);
+      throw new CommandError(`${path} is not an export: line ${lineNumber + 1} is too long`);
   }
-  partialLine += decode(size);
+  partialLine += decodeChunkAt(size);
   if (partialLine.trim() !== "")
     yield {
-      number: number + 1,
+      number: lineNumber + 1,
       text: partialLine.replace(/\r$/, ""),
       hasLineEnd: partialLine.endsWith("\r"),
     };

@@ -5,7 +5,10 @@ import { readNumberedLines, describeDecodeError, type NumberedLine } from "./fil
 import type { CurrentKey, ImportSource } from "./import-source";
 import type { InputFile } from "@quorate/etcd-data";
 
-/** Reads a file with `{"key": …, "value": …}` on each line, in any order. It has no header and no hash. */
+/**
+ * The contents of an import file with `{"key": …, "value": …}` on each line, in any order. Such a file has no
+ * header and no hash.
+ */
 export class HandwrittenContents implements ImportSource {
   readonly revision = 0;
   readonly leases = [];
@@ -18,14 +21,14 @@ export class HandwrittenContents implements ImportSource {
    * @throws {CommandError} A line is invalid, or a key appears twice.
    */
   constructor(private readonly file: InputFile) {
-    const lineOfKey = new Map<string, number>();
+    const lineNumberByKey = new Map<string, number>();
     for (const line of readNumberedLines(file)) {
-      const name = binaryString(this.#parseKey(line).key);
-      const earlier = lineOfKey.get(name);
-      if (earlier !== undefined) throw this.#invalidLineError(line, `its key is also on line ${earlier}`);
-      lineOfKey.set(name, line.number);
+      const keyString = binaryString(this.#parseKey(line).key);
+      const earlierLineNumber = lineNumberByKey.get(keyString);
+      if (earlierLineNumber !== undefined) throw this.#invalidLineError(line, `its key is also on line ${earlierLineNumber}`);
+      lineNumberByKey.set(keyString, line.number);
     }
-    this.keyCount = lineOfKey.size;
+    this.keyCount = lineNumberByKey.size;
   }
 
   *keys(): Generator<CurrentKey> {

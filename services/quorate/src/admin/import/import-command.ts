@@ -23,10 +23,10 @@ interface ImportFlags extends OutputFlags, StaleFlags {
   readonly withoutPasswords?: boolean;
 }
 
-/** etcd's limit of operations in a transaction. */
-const BATCH_KEYS = 128;
+/** The maximum number of keys in one transaction. This is etcd's default for `--max-txn-ops`. */
+const BATCH_KEYS_MAX = 128;
 /** The maximum size of the keys and values in one transaction. A request may have up to 1.5 MiB. */
-const BATCH_BYTES = 512 * 1024;
+const BATCH_BYTES_MAX = 512 * 1024;
 
 /** `quorate import`: writes the keys and leases of an etcd snapshot or an export to a running cluster. */
 export function importCommand(): Command {
@@ -60,9 +60,9 @@ export function importCommand(): Command {
       );
       const { keyCount: keys, revision } = contents;
       const leases = contents.leases.length;
-      const asOf = revision === 0 ? "" : ` as of revision ${revision}`;
-      const sentence = `Imported ${keys} keys and ${leases} leases${asOf}, and read all of them back.`;
-      process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
+      const revisionText = revision === 0 ? "" : ` as of revision ${revision}`;
+      const summaryText = `Imported ${keys} keys and ${leases} leases${revisionText}, and read all of them back.`;
+      process.stdout.write(renderCounts(summaryText, { keys, leases, revision }, format));
     });
 }
 
@@ -74,25 +74,25 @@ async function importContents(
   const target = new ImportTarget(client);
   const { keyCount, leases, users, quotas = [] } = contents;
   await requireQuorum(client);
-  const keysBefore = await target.initialKeyCount();
-  if (keysBefore > 0 && flags.intoNonEmpty !== true) {
+  const keyCountBefore = await target.initialKeyCount();
+  if (keyCountBefore > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(
-      `The cluster holds ${keysBefore} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
+      `The cluster holds ${keyCountBefore} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
         "same name",
     );
   }
   if (users !== undefined) await requireUsableLogins(client, users, flags.withoutPasswords === true);
   await target.checkSizeLimits(contents.keys());
-  await using renewer = new LeaseRenewer(target);
+  await using leaseRenewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);
   await forEachConcurrently(leases, async (lease) => {
-    if (await target.grant(lease)) renewer.add(lease);
+    if (await target.grant(lease)) leaseRenewer.add(lease);
   });
   const forEachBatch = async (
     label: string,
     action: (keys: readonly CurrentKey[]) => Promise<void>,
   ): Promise<void> => {
-    await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {
+    await forEachConcurrently(splitIntoBatches(contents.keys()), async (keys) => {
       await action(keys);
       progress.add(label, keys.length, keyCount);
     });
@@ -100,13 +100,14 @@ async function importContents(
   };
   await forEachBatch("written", (keys) => target.put(keys));
   await forEachBatch("read back", (keys) => target.compare(keys));
-  await renewer.finish();
-  const keysAfter = await target.keyCount();
-  if (keysBefore === 0 && keysAfter !== keyCount)
+  await leaseRenewer.finish();
+  const keyCountAfter = await target.keyCount();
+  if (keyCountBefore === 0 && keyCountAfter !== keyCount)
     throw new CommandError(
-      `The cluster holds ${keysAfter} keys, not the ${keyCount} of the file. Another client may be writing`,
+      `The cluster holds ${keyCountAfter} keys, not the ${keyCount} of the file. Another client may be writing`,
     );
-  // Quotas are set last: the imported keys may exceed them, and a user's quota needs that user.
+  // Quotas are set last, because the imported keys may exceed them, and because a user must exist before it
+  // can get a quota.
   const setQuotas = async (): Promise<void> => {
     const existingCount = await writeQuotas(client, quotas);
     if (quotas.length > existingCount)
@@ -115,29 +116,29 @@ async function importContents(
       process.stderr.write(`${existingCount} quotas were there already, and stay as they are.\n`);
   };
   if (users === undefined) return await setQuotas();
-  const alreadyPresent = await writeUsers(client, users, setQuotas);
-  if (alreadyPresent.length > 0)
+  const existingUsersAndRoles = await writeUsers(client, users, setQuotas);
+  if (existingUsersAndRoles.length > 0)
     process.stderr.write(
-      textLine(`These were there already, and stay as they are: ${alreadyPresent.join(", ")}.`),
+      textLine(`These were there already, and stay as they are: ${existingUsersAndRoles.join(", ")}.`),
     );
-  const withoutPassword = users.users
-    .filter(({ name, passwordHash }) => !passwordHash && !alreadyPresent.includes(`user ${name}`))
+  const usersWithoutPassword = users.users
+    .filter(({ name, passwordHash }) => !passwordHash && !existingUsersAndRoles.includes(`user ${name}`))
     .map(({ name }) => name);
-  if (withoutPassword.length > 0)
+  if (usersWithoutPassword.length > 0)
     process.stderr.write(
       textLine(
-        `These users have no password, and log in only with a client certificate: ${withoutPassword.join(", ")}.`,
+        `These users have no password, and log in only with a client certificate: ${usersWithoutPassword.join(", ")}.`,
       ),
     );
   if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
 }
 
-function* batchesOf(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]> {
+function* splitIntoBatches(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]> {
   let batch: CurrentKey[] = [];
   let bytes = 0;
   for (const key of keys) {
     const size = key.key.length + key.value.length;
-    if (batch.length === BATCH_KEYS || (batch.length > 0 && bytes + size > BATCH_BYTES)) {
+    if (batch.length === BATCH_KEYS_MAX || (batch.length > 0 && bytes + size > BATCH_BYTES_MAX)) {
       yield batch;
       batch = [];
       bytes = 0;

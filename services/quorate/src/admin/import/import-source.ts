@@ -15,13 +15,13 @@ export interface ImportedLease {
 }
 
 /**
- * The minimum TTL of a lease that has nearly expired, so that the import can renew it until its keys are read
- * back.
+ * The minimum TTL for an imported lease. A lease that had nearly expired gets this TTL, so that the import
+ * can keep the lease alive until its keys are verified.
  */
 const REMAINING_SECONDS_MIN = 5;
 
 /**
- * Returns a lease whose TTL is the time that the original had left.
+ * Returns the lease to grant on import. Its TTL is the time that the original lease had left.
  *
  * @param grantedSeconds 0 if the lease ended during the export.
  */
@@ -32,15 +32,15 @@ export function importedLease(id: bigint, grantedSeconds: number, remainingSecon
   };
 }
 
-/** The contents of a file. The whole file is checked before the first key is read. */
+/** The contents of a file to import. The whole file is checked before the first key is read. */
 export interface ImportSource {
   /** Revision of the original cluster, or 0 if the file names none. */
   readonly revision: number;
   readonly leases: readonly ImportedLease[];
   readonly keyCount: number;
-  /** `undefined`: the file has no users and no roles. */
+  /** The users and roles, or `undefined` if the file has none. */
   readonly users: ExportedUsers | undefined;
-  /** The quotas. Only exports have them. */
+  /** The quotas, if the file's format can hold any. */
   readonly quotas?: readonly ExportedQuota[];
   /** Returns each key once. */
   keys(): Iterable<CurrentKey>;

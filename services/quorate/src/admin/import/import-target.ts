@@ -20,8 +20,8 @@ import { withRetries } from "../../connection/retries";
 const SHOWN_CHARACTERS = 200;
 
 /**
- * Writes to the cluster that an import fills. Every request is safe to retry, because no other client writes
- * these keys.
+ * The cluster that an import writes to. Every request is safe to retry, because no other client writes the
+ * imported keys.
  */
 export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
@@ -40,24 +40,25 @@ export class ImportTarget {
   }
 
   /**
-   * Checks that the cluster accepts the largest write and the longest key, without writing them. Only the
-   * cluster knows its limits, and it checks them even for a branch of a transaction that never runs.
+   * Checks that the cluster accepts the largest put and the longest key, without writing either. Only the
+   * cluster knows its limits. So each put is sent in the `else` branch of a transaction without conditions:
+   * the cluster checks that branch, but never runs it.
    *
-   * @throws {CommandError} The cluster rejects one of them.
+   * @throws {CommandError} The cluster rejects one of the two puts.
    */
   async checkSizeLimits(keys: Iterable<CurrentKey>): Promise<void> {
-    let largest: CurrentKey | undefined;
-    let longest: CurrentKey | undefined;
+    let largestPut: CurrentKey | undefined;
+    let longestKey: CurrentKey | undefined;
     for (const key of keys) {
-      if (largest === undefined || sizeOf(key) > sizeOf(largest)) largest = key;
-      if (longest === undefined || key.key.length > longest.key.length) longest = key;
+      if (largestPut === undefined || encodedPutSize(key) > encodedPutSize(largestPut)) largestPut = key;
+      if (longestKey === undefined || key.key.length > longestKey.key.length) longestKey = key;
     }
-    for (const key of new Set([largest, longest])) {
+    for (const key of new Set([largestPut, longestKey])) {
       if (key === undefined) continue;
-      const probe = this.client.txn().else(toPutOperation(key));
+      const probeTxn = this.client.txn().else(toPutOperation(key));
       await withRetries((options) =>
-        probe.commit(options).catch((cause: unknown) => {
-          if (!isBeyondLimit(cause, sizeOf(key))) throw cause;
+        probeTxn.commit(options).catch((cause: unknown) => {
+          if (!isSizeLimitError(cause, encodedPutSize(key))) throw cause;
           throw new CommandError(
             [
               `The key ${quoteKey(key)} has ${key.key.length} bytes and a value of ${key.value.length} bytes, which the cluster refuses: ${cause.message}`,
@@ -74,10 +75,10 @@ export class ImportTarget {
   }
 
   /**
-   * Grants a lease with the same id and TTL.
+   * Grants a lease with the original id and TTL.
    *
-   * @returns False if the cluster already had that lease. It must not be renewed then, because other keys may
-   *   be meant to expire with it.
+   * @returns False if the cluster already had that lease. The import must not renew such a lease, because
+   *   other keys may be meant to expire with it.
    */
   async grant({ id, ttlSeconds }: ImportedLease): Promise<boolean> {
     let attempts = 0;
@@ -89,7 +90,7 @@ export class ImportTarget {
       return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
-      return attempts > 1; // the response to an earlier attempt was lost
+      return attempts > 1; // on a retry, the lease is from an earlier attempt whose response was lost
     }
   }
 
@@ -122,11 +123,12 @@ export class ImportTarget {
   }
 
   /**
-   * Commits the operations in one transaction, or splits them if the cluster's limits are below the defaults.
+   * Commits the operations in one transaction. If the cluster rejects the transaction as too large, because
+   * its limits are below the defaults, the operations are split in half and retried.
    */
   async #commit(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
     const transaction = this.client.txn().then(...operations);
-    const committed = await withRetries((options) =>
+    const txnResult = await withRetries((options) =>
       transaction.commit(options).catch((error: unknown) => {
         const failure = error instanceof QuorateError ? error.failure : undefined;
         if (operations.length === 1 || (failure !== "too-large" && failure !== "too-many-operations"))
@@ -134,7 +136,7 @@ export class ImportTarget {
         return undefined;
       }),
     );
-    if (committed !== undefined) return committed.results;
+    if (txnResult !== undefined) return txnResult.results;
     const half = Math.ceil(operations.length / 2);
     return [
       ...(await this.#commit(operations.slice(0, half))),
@@ -148,7 +150,7 @@ function toPutOperation({ key, value, lease }: CurrentKey): Operation {
 }
 
 /** Returns the encoded size of a put, without the overhead that all puts have. */
-function sizeOf({ key, value, lease }: CurrentKey): number {
+function encodedPutSize({ key, value, lease }: CurrentKey): number {
   const leaseBytes = lease === 0n ? 0 : 1 + Math.ceil(BigInt.asUintN(64, lease).toString(2).length / 7);
   return key.length + value.length + leaseBytes;
 }
@@ -158,10 +160,10 @@ function quoteKey({ key }: CurrentKey): string {
 }
 
 /**
- * Returns true if a put was rejected for its size. Far above the limit, the connection itself rejects it,
- * with the same code that a busy cluster uses.
+ * Returns true if a put was rejected for its size. A put far above the limit is rejected by the transport
+ * with RESOURCE_EXHAUSTED. A busy cluster returns the same code, so the size is checked too.
  */
-function isBeyondLimit(error: unknown, bytes: number): error is QuorateError {
+function isSizeLimitError(error: unknown, bytes: number): error is QuorateError {
   if (!(error instanceof QuorateError) || error instanceof QuotaError || error instanceof AccessError)
     return false;
   if (error.code !== "RESOURCE_EXHAUSTED") return error.code === "INVALID_ARGUMENT";

@@ -3,20 +3,20 @@ import type { ImportTarget } from "./import-target";
 import { forEachConcurrently } from "../../connection/retries";
 
 /** Time between two checks for due leases, in milliseconds. */
-const CHECK_EVERY_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 
 /** Renews the imported leases until the import ends. Otherwise a lease could expire and delete its keys. */
 export class LeaseRenewer implements AsyncDisposable {
   readonly #renewals = new Map<bigint, { readonly lease: ImportedLease; dueAt: number }>();
   readonly #timer: NodeJS.Timeout;
-  #renewing: Promise<void> = Promise.resolve();
+  #currentRenewal: Promise<void> = Promise.resolve();
   #isRenewing = false;
-  #failure: unknown;
+  #firstError: unknown;
 
   constructor(private readonly target: ImportTarget) {
     this.#timer = setInterval(() => {
-      if (!this.#isRenewing) this.#renewing = this.#renew(performance.now());
-    }, CHECK_EVERY_MS);
+      if (!this.#isRenewing) this.#currentRenewal = this.#renewDueLeases(performance.now());
+    }, CHECK_INTERVAL_MS);
   }
 
   /** Starts to renew the lease. */
@@ -31,35 +31,38 @@ export class LeaseRenewer implements AsyncDisposable {
    */
   async finish(): Promise<void> {
     clearInterval(this.#timer);
-    await this.#renewing;
-    await this.#renew(Infinity);
-    if (this.#failure !== undefined) throw this.#failure as Error;
+    await this.#currentRenewal;
+    await this.#renewDueLeases(Infinity);
+    if (this.#firstError !== undefined) throw this.#firstError as Error;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer);
-    await this.#renewing;
+    await this.#currentRenewal;
   }
 
-  /** Renews the leases that are due by `now`. It never rejects: a failure is stored for `finish`. */
-  async #renew(now: number): Promise<void> {
+  /**
+   * Renews the leases that are due by `now`. The promise never rejects: an error is stored, and `finish`
+   * throws it.
+   */
+  async #renewDueLeases(now: number): Promise<void> {
     this.#isRenewing = true;
     try {
-      const due = [...this.#renewals.values()].filter(({ dueAt: at }) => at <= now);
-      await forEachConcurrently(due, async (entry) => {
-        await this.target.renew(entry.lease);
-        entry.dueAt = nextRenewalTime(entry.lease);
+      const dueRenewals = [...this.#renewals.values()].filter(({ dueAt }) => dueAt <= now);
+      await forEachConcurrently(dueRenewals, async (renewal) => {
+        await this.target.renew(renewal.lease);
+        renewal.dueAt = nextRenewalTime(renewal.lease);
       });
     } catch (error) {
-      this.#failure ??= error;
+      this.#firstError ??= error;
     }
     this.#isRenewing = false;
   }
 }
 
 /**
- * Returns the monotonic time of the next renewal. With the system time, leases could expire after it was set
- * back.
+ * Returns when a lease is renewed next: after a third of its TTL. The monotonic clock is used, because leases
+ * could expire if the system clock were set back.
  */
 function nextRenewalTime({ ttlSeconds }: ImportedLease): number {
   return performance.now() + (ttlSeconds * 1000) / 3;

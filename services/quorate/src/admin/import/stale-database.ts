@@ -40,8 +40,8 @@ export function refuseStaleDatabase(
       "For the current data, run `etcdctl snapshot save` against a member, or restore a backup with `quorate restore`.",
       "If this file is all that is left, add --accept-stale.",
     ]);
-  // The file isn't marked as stale, but it may have been copied before the takeover, or version 0.4.0 may
-  // have done the takeover. So only warn.
+  // The file has no stale marker, but may still be stale: it may have been copied before Quorate took over
+  // etcd's directory, or Quorate 0.4.0 may have done the takeover. So only warn.
   printWarning(
     `${path} is a copy of etcd's member/snap/db. If Quorate has run in that directory, the file lacks every write since. ` +
       "For the current data, run `etcdctl snapshot save` against the member",
@@ -49,8 +49,8 @@ export function refuseStaleDatabase(
 }
 
 /**
- * Returns true if the file is in a data directory that Quorate has taken over. This also detects a stale file
- * that isn't marked as such.
+ * Returns true if the file is in an etcd data directory that Quorate has taken over. This check also detects
+ * a stale database file that has no stale marker.
  */
 function isInTakenOverDirectory(file: string): boolean {
   const directory = dirname(dirname(dirname(file)));

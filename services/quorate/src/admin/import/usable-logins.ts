@@ -4,32 +4,34 @@ import { CommandError } from "../../terminal/command-error";
 import { lacksPasswords, type ExportedUsers } from "../export/export-format";
 
 /**
- * Checks that root and the imported users can still log in after the import has turned authentication on.
+ * Checks that root and the imported users can still log in after the import has enabled authentication.
  *
- * @param withoutPasswords Users without a password log in with a client certificate, or get a password later.
- * @throws {CommandError} Root would be missing, or lack its role or a password. Or other users would lose
- *   their passwords.
+ * @param withoutPasswords True if users may lack a password, because they log in with a client certificate or
+ *   get a password later.
+ * @throws {CommandError} The root user would be missing, or would lack the root role or a password. Or other
+ *   users would lose their passwords.
  */
 export async function requireUsableLogins(
   { auth }: Pick<QuorateClient, "auth">,
-  exported: ExportedUsers,
+  exportedUsers: ExportedUsers,
   withoutPasswords: boolean,
 ): Promise<void> {
-  const { authentication, users } = exported;
+  const { authentication, users } = exportedUsers;
   // Only root may read the users, so this also fails early for another user.
-  const existing = await withRetries((options) => auth.users(options));
+  const existingUserNames = await withRetries((options) => auth.users(options));
   if (!authentication || (await withRetries((options) => auth.status(options))).enabled) return;
-  // An existing user isn't changed by the import, so an existing root is what counts.
-  const root = existing.includes("root")
+  // The import doesn't change existing users. So if root exists in the cluster, check that user instead of
+  // the file's root.
+  const root = existingUserNames.includes("root")
     ? {
         roles: await withRetries((options) => auth.rolesOf("root", options)),
         passwordHash: await withRetries((options) => auth.passwordHashOf("root", options)),
       }
     : users.find(({ name }) => name === "root");
-  const refusal = "The import would turn authentication on, but";
+  const errorPrefix = "The import would turn authentication on, but";
   if (root?.roles.includes("root") !== true)
     throw new CommandError([
-      `${refusal} there would be no user root with the role root. Nothing was imported.`,
+      `${errorPrefix} there would be no user root with the role root. Nothing was imported.`,
       "First run `quorate user add root`, if it is missing, and `quorate user grant-role root root`.",
     ]);
   if (withoutPasswords) return;
@@ -37,15 +39,15 @@ export async function requireUsableLogins(
     "An export from an etcd has no passwords. To keep them, import a file of `etcdctl snapshot save`.";
   if (!root.passwordHash)
     throw new CommandError([
-      `${refusal} root would have no password. Nothing was imported.`,
+      `${errorPrefix} root would have no password. Nothing was imported.`,
       snapshotAdvice,
       "Or first add root with a password: `quorate user add root` and `quorate user grant-role root root`.",
       "If root logs in with a client certificate, add --without-passwords.",
     ]);
-  const lockedOut = users.map(({ name }) => name).filter((name) => !existing.includes(name));
-  if (lacksPasswords(exported) && lockedOut.length > 0)
+  const newUserNames = users.map(({ name }) => name).filter((name) => !existingUserNames.includes(name));
+  if (lacksPasswords(exportedUsers) && newUserNames.length > 0)
     throw new CommandError([
-      `${refusal} these users would have no password: ${lockedOut.join(", ")}. Nothing was imported.`,
+      `${errorPrefix} these users would have no password: ${newUserNames.join(", ")}. Nothing was imported.`,
       snapshotAdvice,
       "If they log in with client certificates, or get passwords later, add --without-passwords.",
     ]);

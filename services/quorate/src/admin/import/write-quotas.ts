@@ -4,23 +4,23 @@ import { forEachConcurrently, withRetries } from "../../connection/retries";
 import type { ExportedQuota } from "../export/export-format";
 
 /**
- * Sets the quotas that the cluster lacks. Existing ones aren't changed.
+ * Sets the quotas that the cluster lacks. Existing quotas aren't changed.
  *
- * @returns How many existed already.
+ * @returns The number of quotas that already existed.
  */
 export async function writeQuotas(client: QuorateClient, quotas: readonly ExportedQuota[]): Promise<number> {
   if (quotas.length === 0) return 0;
-  const existing = new Set(
-    (await withRetries((options) => client.quotas.list(undefined, options))).map(ownerKey),
+  const existingOwners = new Set(
+    (await withRetries((options) => client.quotas.list(undefined, options))).map(quotaOwnerId),
   );
-  const missing = quotas.filter(({ quota }) => !existing.has(ownerKey(quota)));
-  await forEachConcurrently(missing, async ({ quota, limits }) => {
+  const missingQuotas = quotas.filter(({ quota }) => !existingOwners.has(quotaOwnerId(quota)));
+  await forEachConcurrently(missingQuotas, async ({ quota, limits }) => {
     await withRetries((options) => client.quotas.set(quota, limits, options));
   });
-  return quotas.length - missing.length;
+  return quotas.length - missingQuotas.length;
 }
 
-function ownerKey({
+function quotaOwnerId({
   prefix,
   user,
 }: {

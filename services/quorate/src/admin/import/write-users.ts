@@ -3,8 +3,9 @@ import type { ExportedUsers } from "../export/export-format";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
 
 /**
- * Adds roles, and users with their old passwords. Existing ones aren't changed. If authentication was on, it
- * is enabled last, because this client may have no permissions afterwards.
+ * Adds the exported roles, and the exported users with their password hashes. Existing users and roles aren't
+ * changed. If the export had authentication enabled, it is enabled last, because this client may have no
+ * permissions afterwards.
  *
  * @param beforeEnabling Other work that needs both the new users and this client's current permissions.
  * @returns The names of the users and roles that existed already.
@@ -21,18 +22,18 @@ export async function writeUsers(
     if (existingRoles.includes(name)) continue;
     await auth.addRole(name, options);
     for (const { access, start, end } of permissions) {
-      // A server reports an implicit permission for the role root, starting at the empty key. It must not be
-      // granted explicitly.
+      // The server reports an implicit permission for the root role, with a range that starts at the empty
+      // key. That permission must not be granted explicitly.
       if (name === "root" && start.length === 0) continue;
       const range = toGrantableRange(start, end);
       if (range !== undefined) await auth.grantPermission(name, access, range, options);
     }
   }
-  for (const { name, passwordHash, roles: granted } of users) {
+  for (const { name, passwordHash, roles: grantedRoles } of users) {
     if (existingUsers.includes(name)) continue;
     // etcd stores an empty hash for a user who can't log in with a password.
     await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, options);
-    for (const role of granted) await auth.grantRole(name, role, options);
+    for (const role of grantedRoles) await auth.grantRole(name, role, options);
   }
   await beforeEnabling?.();
   if (authentication) await auth.enable(options);
@@ -43,14 +44,14 @@ export async function writeUsers(
 }
 
 /**
- * Earlier versions of etcd have stored ranges that begin with the empty key or hold no key. A server now
- * refuses both.
+ * Converts a permission's key range into a range that the server accepts. Older etcd versions stored ranges
+ * that start at the empty key or contain no key, and current servers reject both.
  *
- * @returns A range with the same keys, or `undefined` if there are none.
+ * @returns An equivalent range, or `undefined` if the range contains no key.
  */
 function toGrantableRange(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
   if (end === undefined) return start.length > 0 ? { start } : undefined;
-  const unbounded = start.length === 0 ? everyKey() : startingAt(start);
-  if (end.length === 0 || Buffer.compare(end, unbounded.end!) === 0) return unbounded;
-  return Buffer.compare(unbounded.start, end) < 0 ? { start: unbounded.start, end } : undefined;
+  const openEndedRange = start.length === 0 ? everyKey() : startingAt(start);
+  if (end.length === 0 || Buffer.compare(end, openEndedRange.end!) === 0) return openEndedRange;
+  return Buffer.compare(openEndedRange.start, end) < 0 ? { start: openEndedRange.start, end } : undefined;
 }

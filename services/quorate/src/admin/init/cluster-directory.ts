@@ -15,47 +15,54 @@ import { machineFiles } from "./machine-files";
 
 const ENVIRONMENT_FILE = "env.sh";
 
-/** What a run of `quorate init` changes apart from the plan. */
+/**
+ * The changes of one `quorate init` run that aren't recorded in the cluster plan (the stored list of machines
+ * and settings).
+ */
 interface ExtraChanges {
   readonly applications: readonly string[];
   /** The names of the decommissioned machines whose files are to be deleted. */
   readonly forget: readonly string[];
-  /** The text of a credentials file of the AWS tools. */
+  /** The contents of an AWS credentials file. */
   readonly s3Credentials: string | undefined;
 }
 
 /**
- * The files of `quorate init`. `admin/` has the original of every secret, in the formats of `quorate certs`
- * and `quorate broker-config`, so those commands can renew and revoke them. `machines/` and `applications/`
- * have only copies and settings, which each run writes again.
+ * The output directory of `quorate init`. `admin/` has the original of every secret, in the formats of
+ * `quorate certs` and `quorate broker-config`, so that those commands can renew and revoke the secrets.
+ * `machines/` and `applications/` have only copies and settings, which each run rewrites.
  */
 export class ClusterDirectory {
-  readonly #admin: string;
-  readonly #natsSecrets: string;
+  readonly #adminDir: string;
+  readonly #natsSecretsDir: string;
   readonly #certificates: CertificateDirectory;
 
   constructor(private readonly path: string) {
-    this.#admin = join(path, "admin");
-    this.#natsSecrets = join(this.#admin, "broker", "credentials");
-    this.#certificates = new CertificateDirectory(join(this.#admin, "certs"));
+    this.#adminDir = join(path, "admin");
+    this.#natsSecretsDir = join(this.#adminDir, "broker", "credentials");
+    this.#certificates = new CertificateDirectory(join(this.#adminDir, "certs"));
   }
 
   /**
-   * Reads the plan of the earlier runs.
+   * Reads the cluster plan: the machines and settings that earlier runs of `quorate init` have stored.
    *
    * @returns `undefined` before the first run.
    * @throws {CommandError} The directory has other files, or a corrupt plan.
    */
   readPlan(): ClusterPlan | undefined {
-    const plan = new AdminFiles(this.#admin).readPlan();
-    // An interrupted first run may have left `admin/`, with half a plan.
-    const fileNames = [...listFileNames(this.path), ...listFileNames(this.#admin)];
+    const plan = new AdminFiles(this.#adminDir).readPlan();
+    // An interrupted first run may have left `admin/` with a partly written plan file. Such a directory
+    // counts as empty.
+    const fileNames = [...listFileNames(this.path), ...listFileNames(this.#adminDir)];
     if (plan !== undefined || fileNames.every((name) => name === "admin" || name === `${PLAN_FILE}.new`))
       return plan;
     throw new CommandError(`${this.path} is not empty, and has no admin/${PLAN_FILE}. Give another --out.`);
   }
 
-  /** The applications that have a certificate. `quorate certs revoke` removes one. */
+  /**
+   * The names of the applications that have a client certificate. `quorate certs revoke` removes an
+   * application from this list.
+   */
   get applications(): string[] {
     return this.#certificates.owners.flatMap(({ kind, name }) =>
       kind === "clients" && name !== ADMINISTRATOR ? name : [],
@@ -63,95 +70,97 @@ export class ClusterDirectory {
   }
 
   /**
-   * True once the secrets may have been copied to machines. The user may have kept only `admin/`, so its
-   * `env.sh`, which a run writes last, counts too.
+   * True if an earlier run got far enough that its secrets may have been copied to machines. The user may
+   * have deleted everything but `admin/`. So `admin/env.sh`, which each run writes last, counts as evidence
+   * too.
    */
   get hasHandedOutSecrets(): boolean {
-    return existsSync(join(this.path, "machines")) || existsSync(join(this.#admin, ENVIRONMENT_FILE));
+    return existsSync(join(this.path, "machines")) || existsSync(join(this.#adminDir, ENVIRONMENT_FILE));
   }
 
   get hasS3Credentials(): boolean {
-    return existsSync(join(this.#admin, SECRETS.s3));
+    return existsSync(join(this.#adminDir, SECRETS.s3));
   }
 
   /**
-   * Makes the secrets that are missing, and writes all copies and settings. A run that was interrupted can be
-   * repeated.
+   * Creates the missing secrets, and writes all copies and settings. An interrupted run can be repeated.
    *
-   * @returns The applications whose NATS secret was missing, and is new.
+   * @returns The existing applications that got a new NATS secret because theirs was missing.
    */
-  write(plan: ClusterPlan, { applications: newApplications, forget, s3Credentials }: ExtraChanges): string[] {
+  write(plan: ClusterPlan, { applications: newApplications, forget: forgottenMachines, s3Credentials }: ExtraChanges): string[] {
     this.#requireOriginalSecrets(s3Credentials);
-    // This deletes only copies, and certificates that can be issued again.
-    for (const name of forget)
+    // Deleting a decommissioned machine's files is safe: they are only copies, and certificates that can be
+    // reissued.
+    for (const name of forgottenMachines)
       for (const path of [
         join(this.path, "machines", name),
         this.#certificates.directoryOf({ kind: "members", name }),
       ])
         rmSync(path, { recursive: true, force: true });
-    const replaced = this.applications.filter(
-      (name) => this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecrets, `client-${name}`)),
+    const applicationsWithNewSecret = this.applications.filter(
+      (name) => this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecretsDir, `client-${name}`)),
     );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
     // An application that was revoked must not get its former secret back.
     for (const name of newApplications)
       if (!this.applications.includes(name))
-        rmSync(findSecretPath(this.#natsSecrets, `client-${name}`), { force: true });
-    writeFiles(this.#admin, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
-    this.#makeSecrets(plan, [...new Set([ADMINISTRATOR, ...this.applications, ...newApplications])]);
-    if (s3Credentials !== undefined) writeFiles(this.#admin, { [SECRETS.s3]: s3Credentials });
-    const credentials = this.#natsSecrets;
+        rmSync(findSecretPath(this.#natsSecretsDir, `client-${name}`), { force: true });
+    writeFiles(this.#adminDir, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
+    this.#createMissingSecrets(plan, [...new Set([ADMINISTRATOR, ...this.applications, ...newApplications])]);
+    if (s3Credentials !== undefined) writeFiles(this.#adminDir, { [SECRETS.s3]: s3Credentials });
+    const credentialsDir = this.#natsSecretsDir;
     for (const member of plan.members) {
-      const machine = join(this.path, "machines", member.name);
+      const machineDir = join(this.path, "machines", member.name);
       writeFiles(
-        join(machine, SECRETS.tls),
+        join(machineDir, SECRETS.tls),
         readFiles(this.#certificates.directoryOf({ kind: "members", ...member })),
       );
-      writeFiles(join(machine, SECRETS.applications), readFiles(credentials));
-      writeFiles(machine, {
-        ...readFiles(this.#admin, [SECRETS.backupKey, SECRETS.s3]),
+      writeFiles(join(machineDir, SECRETS.applications), readFiles(credentialsDir));
+      writeFiles(machineDir, {
+        ...readFiles(this.#adminDir, [SECRETS.backupKey, SECRETS.s3]),
         ...machineFiles(plan, member, this.hasS3Credentials),
       });
     }
     for (const name of this.applications)
       writeFiles(join(this.path, "applications", name), {
         ...readFiles(this.#certificates.directoryOf({ kind: "clients", name })),
-        "nats.nkey": readSmallFile(findSecretPath(credentials, `client-${name}`)).toString(),
+        "nats.nkey": readSmallFile(findSecretPath(credentialsDir, `client-${name}`)).toString(),
       });
-    writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environmentScript(plan) });
-    return replaced;
+    writeFiles(this.#adminDir, { [ENVIRONMENT_FILE]: this.#environmentScript(plan) });
+    return applicationsWithNewSecret;
   }
 
   /**
-   * Checks that the original secrets still exist, and never replaces them. A new CA would lock the members
-   * out, new NATS secrets would lock the applications out, and a new key couldn't decrypt the backups.
+   * Throws if an original secret is missing or would be replaced. A new CA would lock out the members, new
+   * NATS secrets would lock out the applications, and a new backup key couldn't decrypt the backups.
    */
   #requireOriginalSecrets(s3Credentials: string | undefined): void {
-    const s3 = join(this.#admin, SECRETS.s3);
+    const s3CredentialsPath = join(this.#adminDir, SECRETS.s3);
     if (
       s3Credentials !== undefined &&
       this.hasS3Credentials &&
-      readSmallFile(s3).toString() !== s3Credentials
+      readSmallFile(s3CredentialsPath).toString() !== s3Credentials
     )
-      throw new CommandError(`${s3} has other credentials. To replace them, delete that file first.`);
+      throw new CommandError(`${s3CredentialsPath} has other credentials. To replace them, delete that file first.`);
     if (!this.hasHandedOutSecrets) return;
-    const missing = [
-      ...(this.#certificates.hasAuthorities ? [] : [join(this.#admin, "certs", "authorities")]),
-      ...[join(this.#admin, SECRETS.backupKey), this.#natsSecrets].filter((path) => !existsSync(path)),
+    const missingPaths = [
+      ...(this.#certificates.hasAuthorities ? [] : [join(this.#adminDir, "certs", "authorities")]),
+      ...[join(this.#adminDir, SECRETS.backupKey), this.#natsSecretsDir].filter((path) => !existsSync(path)),
     ];
-    if (missing.length > 0)
+    if (missingPaths.length > 0)
       throw new CommandError(
-        `Put back ${missing.join(" and ")}. The machines can't work with a new secret in its place.`,
+        `Put back ${missingPaths.join(" and ")}. The machines can't work with a new secret in its place.`,
       );
-    const key = join(this.#admin, SECRETS.backupKey);
-    // The agent also takes 32 raw bytes, but the copies are made as text.
-    if (!isKeyText(readSmallFile(key).toString()))
+    const backupKeyPath = join(this.#adminDir, SECRETS.backupKey);
+    // The backup agent also accepts a key of 32 raw bytes. But this command copies the key file as text, so
+    // the key must be hexadecimal.
+    if (!isHexBackupKey(readSmallFile(backupKeyPath).toString()))
       throw new CommandError(
-        `${key} holds no key of 64 hexadecimal digits. Put back the original, or a machine's copy.`,
+        `${backupKeyPath} holds no key of 64 hexadecimal digits. Put back the original, or a machine's copy.`,
       );
   }
 
-  #makeSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {
+  #createMissingSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {
     const owners = [
       ...members.map(({ name, hosts }): CertificateOwner => ({ kind: "members", name, hosts })),
       ...clients.map((name): CertificateOwner => ({ kind: "clients", name })),
@@ -159,30 +168,30 @@ export class ClusterDirectory {
     this.#certificates.createAuthorities(Number(DEFAULT_CA_DAYS));
     for (const owner of owners)
       if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DEFAULT_CERTIFICATE_DAYS));
-    // Its warnings are ignored: they concern brokers that the user configures, but a member configures its
-    // own.
+    // The warnings of `writeBrokerConfig` are ignored. They concern brokers that the user configures, whereas
+    // each member here configures its embedded broker itself.
     writeBrokerConfig(
       {
         cluster,
-        out: join(this.#admin, "broker"),
+        out: join(this.#adminDir, "broker"),
         clients: clients.join(),
         admins: ADMINISTRATOR,
         admitsAdmins: true,
       },
       () => undefined,
     );
-    if (!existsSync(join(this.#admin, SECRETS.backupKey)))
-      writeFiles(this.#admin, { [SECRETS.backupKey]: `${randomBytes(32).toString("hex")}\n` });
+    if (!existsSync(join(this.#adminDir, SECRETS.backupKey)))
+      writeFiles(this.#adminDir, { [SECRETS.backupKey]: `${randomBytes(32).toString("hex")}\n` });
   }
 
   #environmentScript({ members }: ClusterPlan): string {
-    const { cacert, cert, key } = new AdminFiles(this.#admin).certificate;
+    const { cacert, cert, key } = new AdminFiles(this.#adminDir).certificate;
     const variables = {
       ETCDCTL_ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
       ETCDCTL_CACERT: cacert,
       ETCDCTL_CERT: cert,
       ETCDCTL_KEY: key,
-      QUORATE_ADMIN_DIR: resolve(this.#admin),
+      QUORATE_ADMIN_DIR: resolve(this.#adminDir),
     };
     const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
     return `# For quorate and etcdctl. After you move this directory, run quorate init again.\n${lines.join("")}`;
@@ -205,7 +214,7 @@ function writeFiles(directory: string, files: Readonly<Record<string, string>>):
   for (const [name, text] of Object.entries(files)) replaceFile(join(directory, name), text);
 }
 
-function isKeyText(text: string): boolean {
+function isHexBackupKey(text: string): boolean {
   try {
     BackupKey.fromContent(Buffer.from(text), "");
     return /[\da-f]{64}/i.test(text);

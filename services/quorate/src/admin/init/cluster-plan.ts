@@ -9,7 +9,7 @@ import { LOCAL_BACKUPS } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { parseClusterFlag } from "../broker/broker-config-command";
 
-/** What one run of `quorate init` requests. */
+/** The changes to the cluster plan (its machines and settings) that one run of `quorate init` requests. */
 export interface PlanRequest {
   readonly cluster?: string | undefined;
   readonly members: readonly Omit<PlannedMember, "isInitial">[];
@@ -22,51 +22,52 @@ export interface PlanRequest {
 
 export const CLUSTER_DEFAULT = "prod";
 /** Matches a valid member name. The name is also used for a systemd instance and a directory. */
-const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
+const MEMBER_NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
 
 /**
- * Adds a request to the plan of the earlier runs. Whatever the request leaves out stays as it was.
+ * Merges the flags of this `quorate init` run into the cluster plan of the earlier runs. Settings that this
+ * run omits stay unchanged.
  *
  * @throws {CommandError} The request is invalid, or contradicts the earlier runs.
  */
-export function extendPlan(earlier: ClusterPlan | undefined, request: PlanRequest): ClusterPlan {
-  const cluster = request.cluster ?? earlier?.cluster ?? CLUSTER_DEFAULT;
-  if (earlier !== undefined && cluster !== earlier.cluster)
-    throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
+export function extendPlan(earlierPlan: ClusterPlan | undefined, request: PlanRequest): ClusterPlan {
+  const cluster = request.cluster ?? earlierPlan?.cluster ?? CLUSTER_DEFAULT;
+  if (earlierPlan !== undefined && cluster !== earlierPlan.cluster)
+    throw usageError(`This directory belongs to the cluster ${earlierPlan.cluster}. Give another --out.`);
   parseClusterFlag(cluster);
-  const { forget = [] } = request;
-  const dropped = earlier?.members.filter(({ name }) => forget.includes(name)) ?? [];
-  const members = earlier?.members.filter((member) => !dropped.includes(member)) ?? [];
-  const forgotten = [...(earlier?.forgotten ?? []), ...dropped.filter(({ isInitial }) => isInitial)];
-  const unknown = forget.find((name) => ![...dropped, ...forgotten].some((member) => member.name === name));
-  if (unknown !== undefined) throw usageError(`There is no machine ${unknown} to forget.`);
+  const { forget: namesToForget = [] } = request;
+  const droppedMembers = earlierPlan?.members.filter(({ name }) => namesToForget.includes(name)) ?? [];
+  const members = earlierPlan?.members.filter((member) => !droppedMembers.includes(member)) ?? [];
+  const forgottenInitialMembers = [...(earlierPlan?.forgotten ?? []), ...droppedMembers.filter(({ isInitial }) => isInitial)];
+  const unknownName = namesToForget.find((name) => ![...droppedMembers, ...forgottenInitialMembers].some((member) => member.name === name));
+  if (unknownName !== undefined) throw usageError(`There is no machine ${unknownName} to forget.`);
   for (const member of request.members)
-    if (isNew(member, members)) members.push({ ...member, isInitial: earlier === undefined });
+    if (isNewMember(member, members)) members.push({ ...member, isInitial: earlierPlan === undefined });
   if (members.length === 0) throw usageError("Name each machine with --member NAME=ADDRESS.");
   if (members.length === 1 && !members[0]!.isInitial)
     throw usageError(
       `${members[0]!.name} would have no other machine to join. Add one with --member in the same run.`,
     );
-  const { witness = earlier?.witness } = request;
-  const backupTarget = chooseBackupTarget(request, earlier);
-  checkStores(witness, backupTarget);
-  const formerWitnesses = [...new Set([...(earlier?.formerWitnesses ?? []), earlier?.witness])].filter(
-    (former): former is string => former !== undefined && former !== witness,
+  const { witness = earlierPlan?.witness } = request;
+  const backupTarget = chooseBackupTarget(request, earlierPlan);
+  checkWitnessAndBackupAddresses(witness, backupTarget);
+  const formerWitnesses = [...new Set([...(earlierPlan?.formerWitnesses ?? []), earlierPlan?.witness])].filter(
+    (formerWitness): formerWitness is string => formerWitness !== undefined && formerWitness !== witness,
   );
-  return { cluster, members, forgotten, witness, formerWitnesses, backupTarget };
+  return { cluster, members, forgotten: forgottenInitialMembers, witness, formerWitnesses, backupTarget };
 }
 
 function chooseBackupTarget(
   { backupTarget, localBackups }: PlanRequest,
-  earlier: ClusterPlan | undefined,
+  earlierPlan: ClusterPlan | undefined,
 ): string {
   if (localBackups === true && backupTarget !== undefined)
     throw usageError("Give either --backup-target or --local-backups.");
-  const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlier?.backupTarget);
+  const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlierPlan?.backupTarget);
   if (target !== undefined) return target;
   throw usageError(
     "Say where the backups go: --backup-target s3://BUCKET/PREFIX, or --backup-target DIRECTORY on a share. " +
-      `With --local-backups they stay in ${LOCAL_BACKUPS} on the members' own disks${earlier === undefined ? "" : ", as so far"}, and are lost with those.`,
+      `With --local-backups they stay in ${LOCAL_BACKUPS} on the members' own disks${earlierPlan === undefined ? "" : ", as so far"}, and are lost with those.`,
   );
 }
 
@@ -85,10 +86,10 @@ export function localDirectoryOf(address: string | undefined): string | undefine
 }
 
 /**
- * Returns true if a requested member isn't in the plan yet, and throws if it is invalid or conflicts with a
- * planned one.
+ * Returns true if a requested member isn't in the cluster plan yet. Throws if the member is invalid or
+ * conflicts with a member in the plan.
  */
-function isNew({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
+function isNewMember({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
   const [address = ""] = hosts;
   const existing = members.find((member) => member.name === name);
   if (existing?.hosts.join() === hosts.join()) return false;
@@ -96,18 +97,18 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
     throw usageError(
       `${name} is at ${existing.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
     );
-  if (!MEMBER_NAME.test(name))
+  if (!MEMBER_NAME_PATTERN.test(name))
     throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);
   if (/^(?:\*|0\.0\.0\.0$|::$)/.test(address))
     throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
-  const mistyped = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
-  if (mistyped !== undefined) throw usageError(`${mistyped} of ${name} is no IP address.`);
-  const sameAddress = members.find(
+  const invalidIpAddress = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
+  if (invalidIpAddress !== undefined) throw usageError(`${invalidIpAddress} of ${name} is no IP address.`);
+  const memberWithSameAddress = members.find(
     ({ hosts: [other = ""] }) => canonicalHost(other) === canonicalHost(address),
   );
-  if (sameAddress !== undefined)
+  if (memberWithSameAddress !== undefined)
     throw usageError(
-      `${name} has the address of ${sameAddress.name}. Each member needs a machine of its own.`,
+      `${name} has the address of ${memberWithSameAddress.name}. Each member needs a machine of its own.`,
     );
   return true;
 }
@@ -117,19 +118,19 @@ function canonicalHost(host: string): string {
   return URL.parse(`https://${isIPv6(host) ? `[${host}]` : host}`)?.hostname ?? host;
 }
 
-function checkStores(witness: string | undefined, backupTarget: string | undefined): void {
-  const problem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
-  if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
-  const backupTargetProblem = backupTarget === undefined ? undefined : targetProblem(backupTarget);
+function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarget: string | undefined): void {
+  const witnessProblem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
+  if (witnessProblem !== undefined) throw usageError(`--witness is invalid: ${witnessProblem}.`);
+  const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)
     throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
   // A bad address must be refused before any file is written.
   for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }
 
-function targetProblem(target: string): string | undefined {
-  const isKnownKind = /^(?:s3:\/\/|file:\/\/\/)/.test(target) ? URL.canParse(target) : isAbsolute(target);
-  return isKnownKind && !/\p{Cc}/u.test(target)
+function findBackupTargetProblem(target: string): string | undefined {
+  const isSupportedAddress = /^(?:s3:\/\/|file:\/\/\/)/.test(target) ? URL.canParse(target) : isAbsolute(target);
+  return isSupportedAddress && !/\p{Cc}/u.test(target)
     ? bucketProblem(target)
     : "give s3://BUCKET/PREFIX, or the absolute path of a directory on the machines";
 }

@@ -62,11 +62,11 @@ export function initCommand(): Command {
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
     .action(async (flags: InitFlags) => {
-      const earlierCredentials = new AdminFiles(join(flags.out, "admin")).s3Credentials;
+      const earlierCredentialsFile = new AdminFiles(join(flags.out, "admin")).s3Credentials;
       const s3Credentials =
         flags.s3Credentials === undefined
           ? undefined
-          : await readS3Credentials(flags.s3Credentials, earlierCredentials);
+          : await readS3Credentials(flags.s3Credentials, earlierCredentialsFile);
       const warn = (line: string): void => void process.stderr.write(`Warning: ${line}\n`);
       process.stdout.write(writeCluster(flags, warn, s3Credentials));
     });
@@ -81,82 +81,82 @@ export function initCommand(): Command {
  */
 export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3Credentials?: string): string {
   const directory = new ClusterDirectory(flags.out);
-  const earlier = directory.readPlan();
+  const earlierPlan = directory.readPlan();
   const clients = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : APPLICATION_DEFAULT);
   const applications = clients?.split(",") ?? [];
   if (applications.includes(ADMINISTRATOR))
     throw usageError(`${ADMINISTRATOR} is the administrator. Give the application another name.`);
-  const names = [ADMINISTRATOR, ...applications].join();
-  const owners = plannedOwners({ member: flags.member, clients: names });
-  plannedLogins({ clients: names }); // a broker allows fewer names than a certificate
+  const clientNames = [ADMINISTRATOR, ...applications].join();
+  const owners = plannedOwners({ member: flags.member, clients: clientNames });
+  plannedLogins({ clients: clientNames }); // validates the names, because broker user names are more restricted than certificate names
   const members = owners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  // If the same command is run again, the machine that took over a forgotten machine's name is already in the
-  // plan, and must not be forgotten too.
+  // A run may forget a machine and add a replacement with the same name. If that command is repeated, the
+  // replacement is already in the plan, and must not be forgotten.
   const isAlreadyPlanned = (name: string): boolean =>
     members.some(
-      (requested) =>
-        requested.name === name &&
-        earlier?.members.some(
-          (planned) => planned.name === name && planned.hosts.join() === requested.hosts.join(),
+      (requestedMember) =>
+        requestedMember.name === name &&
+        earlierPlan?.members.some(
+          (plannedMember) => plannedMember.name === name && plannedMember.hosts.join() === requestedMember.hosts.join(),
         ),
     );
-  const forget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
-  const plan = extendPlan(earlier, { ...flags, members, forget });
-  const dropped = forget.filter((name) => earlier?.members.some((member) => member.name === name));
-  for (const name of directory.write(plan, { applications, forget: dropped, s3Credentials }))
+  const namesToForget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
+  const plan = extendPlan(earlierPlan, { ...flags, members, forget: namesToForget });
+  const droppedNames = namesToForget.filter((name) => earlierPlan?.members.some((member) => member.name === name));
+  for (const name of directory.write(plan, { applications, forget: droppedNames, s3Credentials }))
     warn(
       `${name} has a new NATS secret. Give it ${join(flags.out, "applications", name)} first: install.sh ends the access of the old one.`,
     );
-  for (const name of dropped)
+  for (const name of droppedNames)
     warn(
       `if the cluster still lists ${name}, remove it with quorate member remove. Wipe its disk: its certificates, the NATS secrets and the keys of the backups there stay valid.`,
     );
-  for (const line of planWarnings(plan, earlier, directory.hasS3Credentials)) warn(line);
+  for (const line of planWarnings(plan, earlierPlan, directory.hasS3Credentials)) warn(line);
 
-  const pathOf = (...parts: string[]): string => shellQuote(join(flags.out, ...parts));
+  const quotedOutputPath = (...parts: string[]): string => shellQuote(join(flags.out, ...parts));
   return [
-    `${earlier === undefined ? "Created the NEW cluster" : "Updated the cluster"} ${plan.cluster}.`,
+    `${earlierPlan === undefined ? "Created the NEW cluster" : "Updated the cluster"} ${plan.cluster}.`,
     ...plan.members.map(
       ({ name, hosts, isInitial }) =>
-        `${pathOf("machines", name)}: copy it to ${name} (${hosts.join(", ")}), and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
+        `${quotedOutputPath("machines", name)}: copy it to ${name} (${hosts.join(", ")}), and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
     ),
     ...directory.applications.map(
-      (name) => `${pathOf("applications", name)}: the certificate and NATS secret of ${name}`,
+      (name) => `${quotedOutputPath("applications", name)}: the certificate and NATS secret of ${name}`,
     ),
-    `${pathOf("admin")}: the CAs and the encryption key of the backups. Keep a copy that is safe, and not on these machines`,
-    `To use the cluster from here: . ${pathOf("admin", "env.sh")} && quorate doctor`,
+    `${quotedOutputPath("admin")}: the CAs and the encryption key of the backups. Keep a copy that is safe, and not on these machines`,
+    `To use the cluster from here: . ${quotedOutputPath("admin", "env.sh")} && quorate doctor`,
     "",
   ].join("\n");
 }
 
 function planWarnings(
   plan: ClusterPlan,
-  earlier: ClusterPlan | undefined,
+  earlierPlan: ClusterPlan | undefined,
   hasS3Credentials: boolean,
 ): string[] {
   const { members, witness, backupTarget } = plan;
-  const count = members.length;
+  const memberCount = members.length;
   const usesS3 = [witness, backupTarget].some((address) => address?.startsWith("s3://"));
   return [
-    count === 1 &&
+    memberCount === 1 &&
       "one member tolerates no failure. If you meant to add it to a cluster, delete these files, and give that cluster's --out.",
-    count > 1 &&
+    memberCount > 1 &&
       plan.forgotten.length === 0 &&
       members[1]?.isInitial === false &&
       `once the others have joined, list all members in ETCD_INITIAL_CLUSTER in the own settings of ${members[0]?.name}. Otherwise it may begin an empty cluster after losing its disk.`,
-    count % 2 === 0 &&
+    memberCount % 2 === 0 &&
       witness === undefined &&
-      `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
+      `${memberCount} members tolerate no more failures than ${memberCount - 1}. Add a --member, or give --witness.`,
     backupTarget === LOCAL_BACKUPS &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
-    ...[witness, backupTarget].map((address) => hiddenDirectoryWarning(localDirectoryOf(address))),
+    ...[witness, backupTarget].map((address) => sandboxedDirectoryWarning(localDirectoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
-    earlier?.witness !== undefined &&
-      earlier.witness !== witness &&
+    earlierPlan?.witness !== undefined &&
+      earlierPlan.witness !== witness &&
       "a cluster that has run keeps its witness. Install the new files, restart the members one at a time, and then run quorate witness set.",
   ].filter((line) => typeof line === "string");
 }
@@ -165,13 +165,13 @@ function planWarnings(
  * Returns a warning if the systemd units can't use a directory, because they run with `ProtectHome` and
  * `PrivateTmp`.
  */
-function hiddenDirectoryWarning(directory: string | undefined): string | false {
-  const [, home, temporary] =
+function sandboxedDirectoryWarning(directory: string | undefined): string | false {
+  const [, homeDirectory, tempDirectory] =
     /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory ?? "")) ?? [];
-  if (home !== undefined)
-    return `the units can't see ${directory}, because they hide ${home}. Choose a directory elsewhere, such as below /mnt or /srv.`;
+  if (homeDirectory !== undefined)
+    return `the units can't see ${directory}, because they hide ${homeDirectory}. Choose a directory elsewhere, such as below /mnt or /srv.`;
   return (
-    temporary !== undefined &&
-    `each unit has a ${temporary} of its own, which is emptied when it stops. All in ${directory} would be lost then. Choose a directory elsewhere, such as below /mnt or /srv.`
+    tempDirectory !== undefined &&
+    `each unit has a ${tempDirectory} of its own, which is emptied when it stops. All in ${directory} would be lost then. Choose a directory elsewhere, such as below /mnt or /srv.`
   );
 }

@@ -22,19 +22,19 @@ export function machineFiles(
   member: PlannedMember,
   hasS3Credentials: boolean,
 ): Record<string, string> {
-  // A directory of its own, so that the installation replaces nothing that somebody has written by hand.
+  // Each cluster gets its own directory, so that the installation never overwrites handwritten files.
   const configDir = `/etc/quorate/${plan.cluster}`;
-  const s3 = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRETS.s3}` : undefined };
+  const s3Settings = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRETS.s3}` : undefined };
   const memberOverrideFiles = ["/etc/default/quorate", "/etc/quorate/member.env"];
   const agentOverrideFiles = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
-    "member.env": settingsText({ ...memberSettings(plan, member, configDir), ...s3 }, memberOverrideFiles),
+    "member.env": settingsText({ ...memberSettings(plan, member, configDir), ...s3Settings }, memberOverrideFiles),
     "member.conf": systemdDropIn(
       `${configDir}/member.env`,
       memberOverrideFiles,
       writableDirectories(plan.witness, ...plan.formerWitnesses),
     ),
-    "backup-agent.env": settingsText({ ...agentSettings(plan, configDir), ...s3 }, agentOverrideFiles),
+    "backup-agent.env": settingsText({ ...agentSettings(plan, configDir), ...s3Settings }, agentOverrideFiles),
     "backup-agent.conf": systemdDropIn(
       `${configDir}/backup-agent.env`,
       agentOverrideFiles,
@@ -46,7 +46,8 @@ export function machineFiles(
 }
 
 function writableDirectories(...addresses: (string | undefined)[]): string[] {
-  // The directory for local backups is left out, because the agent's unit creates it itself.
+  // The directory for local backups is left out, because the backup agent's systemd unit creates that
+  // directory.
   return addresses
     .flatMap((address) => localDirectoryOf(address) ?? [])
     .filter((path) => path !== LOCAL_BACKUPS);
@@ -63,8 +64,8 @@ function peerList(members: readonly PlannedMember[]): string {
 function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: string): Settings {
   // Listen on all interfaces, because the member's address may be a DNS name, or belong to a NAT gateway.
   const allInterfaces = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
-  const initial = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
-  const others = plan.members.filter(({ name }) => name !== member.name);
+  const initialMembers = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
+  const otherMembers = plan.members.filter(({ name }) => name !== member.name);
   const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
     `${configDir}/${SECRETS.tls}/${file}`,
@@ -73,8 +74,8 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_NAME: member.name,
     ETCD_INITIAL_CLUSTER_TOKEN: plan.cluster,
     ...(member.isInitial
-      ? { ETCD_INITIAL_CLUSTER: peerList(initial) }
-      : { ETCD_JOIN: others.map(peerUrlOf).join() }),
+      ? { ETCD_INITIAL_CLUSTER: peerList(initialMembers) }
+      : { ETCD_JOIN: otherMembers.map(peerUrlOf).join() }),
     ETCD_LISTEN_CLIENT_URLS: urlOf("https", allInterfaces, PORTS.clients),
     ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
     ETCD_LISTEN_PEER_URLS: urlOf("https", allInterfaces, PORTS.peers),
@@ -84,8 +85,8 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_NATS_CLIENTS: `${configDir}/${SECRETS.applications}`,
     ...Object.fromEntries(tlsFiles),
     ETCD_CLIENT_CERT_AUTH: "true",
-    // The peers' CA signs only members, and behind NAT these connect from addresses that their certificates
-    // lack.
+    // Skipping this check is safe, because the peer CA signs only members. It is needed because members
+    // behind NAT connect from addresses that their certificates don't list.
     ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: "true",
     ETCD_AUTO_COMPACTION_MODE: "space",
     ETCD_AUTO_HEAL: "true",
@@ -106,7 +107,9 @@ function agentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string
   };
 }
 
-/** Formats settings as an environment file. The quoting is read in the same way by systemd and by a shell. */
+/**
+ * Formats settings as an environment file, with quoting that systemd and a shell both read in the same way.
+ */
 function settingsText(settings: Settings, overrideFiles: readonly string[]): string {
   const lines = Object.entries(settings).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}="${value.replaceAll(/["$`\\]/g, "\\$&")}"\n`,
@@ -115,15 +118,15 @@ function settingsText(settings: Settings, overrideFiles: readonly string[]): str
 }
 
 function systemdDropIn(
-  settings: string,
+  settingsFile: string,
   overrideFiles: readonly string[],
-  writable: readonly string[],
+  writablePaths: readonly string[],
 ): string {
   return [
     "[Service]",
     "# The empty value clears the unit's list. Later files override earlier ones.",
-    ...["", settings, ...overrideFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
-    ...writable.map((path) => `ReadWritePaths=${JSON.stringify(`-${path.replaceAll("%", "%%")}`)}`),
+    ...["", settingsFile, ...overrideFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
+    ...writablePaths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path.replaceAll("%", "%%")}`)}`),
     "",
   ].join("\n");
 }

@@ -8,10 +8,11 @@ import { CommandError, usageError } from "../../terminal/command-error";
 const FILE_BYTES_MAX = 2 ** 20;
 
 /**
- * Returns the text of a credentials file for the machines. It has only the profile `default`, because the
- * machines must not get the user's other profiles.
+ * Returns the text of an AWS credentials file for the cluster's machines. The text has only the profile
+ * `default`, because the machines must not get the user's other profiles.
  *
- * @param earlierFile The file of an earlier run, whose text is kept if it has the same settings.
+ * @param earlierFile The credentials file from an earlier run. Its text is returned unchanged if it has the
+ *   same settings.
  * @throws {CommandError} The file can't be read, or lacks that profile.
  */
 export async function readS3Credentials(file: string, earlierFile: string): Promise<string> {
@@ -19,14 +20,14 @@ export async function readS3Credentials(file: string, earlierFile: string): Prom
   await readSmallFileAsync(file, FILE_BYTES_MAX).catch((cause: unknown) => {
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
   });
-  const [profile, earlier] = await Promise.all(
+  const [profile, earlierProfile] = await Promise.all(
     [file, earlierFile].map((filepath) => readS3Profile({ filepath, configFilepath: devNull }, "default")),
   );
   if (!profile?.["aws_access_key_id"] || !profile["aws_secret_access_key"])
     throw usageError(
       `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
     );
-  if (isDeepStrictEqual(profile, earlier)) return String(await readSmallFileAsync(earlierFile));
+  if (isDeepStrictEqual(profile, earlierProfile)) return String(await readSmallFileAsync(earlierFile));
   const lines = Object.entries(profile).map(([name, value]) => `${name} = ${value}\n`);
   return `[default]\n${lines.join("")}`;
 }

@@ -13,10 +13,15 @@ interface EventsFlags extends OutputFlags {
 }
 
 const POLL_INTERVAL_MS = 1000;
-/** An aggregated event whose count has grown is printed again after this time. */
+/**
+ * Repeated events are aggregated into one event with a count. If the count has grown, the event is printed
+ * again after this time.
+ */
 const REPRINT_INTERVAL_MS = 60_000;
 
-/** `quorate events`: the timeline. */
+/**
+ * `quorate events`: prints the cluster's timeline of elections, membership changes, alarms and other events.
+ */
 export function eventsCommand(): Command {
   return clusterCommand("events")
     .description(
@@ -35,7 +40,7 @@ export function eventsCommand(): Command {
         const timeline = await client.inspection.events({ since }).catch(explainIfEtcd);
         const { events } = timeline;
         if (flags.follow === true)
-          return follow(client, since, events, isJson ? (event) => JSON.stringify(event) : eventLine);
+          return followEvents(client, since, events, isJson ? (event) => JSON.stringify(event) : eventLine);
         if (isJson) stdout.write(textLines([JSON.stringify(timeline)]));
         else if (events.length === 0) stderr.write("The timeline has no such events.\n");
         else if (parseOutputFormat(flags.writeOut) === "table")
@@ -55,28 +60,28 @@ function eventLine({ time, kind, text }: ClusterEvent): string {
 }
 
 /**
- * Polls the timeline and prints new events, until interrupted. It keeps polling after errors, because people
- * watch it precisely when the cluster is in trouble.
+ * Polls the event timeline and prints new events, until interrupted. Polling continues after errors, because
+ * people follow the timeline precisely when the cluster is in trouble.
  */
-async function follow(
+async function followEvents(
   client: QuorateClient,
   since: number,
   initialEvents: readonly ClusterEvent[],
   formatEvent: (event: ClusterEvent) => string,
 ): Promise<never> {
-  const printed = new Map<string, { readonly count: number | undefined; readonly printedAt: number }>();
+  const printedEventsById = new Map<string, { readonly count: number | undefined; readonly printedAt: number }>();
   let isResponding = true;
   for (let events = initialEvents; ;) {
     const now = performance.now();
     const newEvents = events.filter(({ id, count }) => {
-      const last = printed.get(id);
-      return last === undefined || (last.count !== count && now - last.printedAt >= REPRINT_INTERVAL_MS);
+      const lastPrint = printedEventsById.get(id);
+      return lastPrint === undefined || (lastPrint.count !== count && now - lastPrint.printedAt >= REPRINT_INTERVAL_MS);
     });
-    for (const { id, count } of newEvents) printed.set(id, { count, printedAt: now });
+    for (const { id, count } of newEvents) printedEventsById.set(id, { count, printedAt: now });
     if (newEvents.length > 0) process.stdout.write(textLines(newEvents.map(formatEvent)));
     await pause(POLL_INTERVAL_MS);
     try {
-      // Always query from the same start time, because a member that returns may add old events.
+      // Always query from the same start time, because a member that comes back online may add old events.
       ({ events } = await client.inspection.events({ since }));
       isResponding = true;
     } catch (error) {

@@ -5,11 +5,11 @@ import { CommandError, usageError } from "../../terminal/command-error";
 /**
  * Parses `--since`, and returns milliseconds since 1970.
  *
- * @throws {CommandError} It is neither a time nor a duration.
+ * @throws {CommandError} The value is neither a time nor a duration.
  */
 export function parseSinceFlag(text: string, now: number): number {
-  const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
-  const time = new Date(ago === undefined ? text : now - ago).getTime();
+  const ageMs = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
+  const time = new Date(ageMs === undefined ? text : now - ageMs).getTime();
   if (Number.isNaN(time))
     throw usageError(
       `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,

@@ -1,11 +1,11 @@
 import { QuorateError, type QuorateClient, type Quota } from "@quorate/client";
 import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 
-const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
+const QUOTAS_UNSUPPORTED_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
 /**
- * Returns the usage of each quota limit that the user may see, the closest to its limit first. etcd has no
- * quotas.
+ * Returns the usage of each quota limit that the user may see, sorted by utilization, highest first. Returns
+ * an empty list for etcd, which has no quotas.
  */
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
@@ -14,7 +14,7 @@ export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
       quotas.flatMap((quota) => toQuotaGauges(quotaOwnerOf(quota), quota.limits, quota.use)),
     );
   } catch (error) {
-    if (error instanceof QuorateError && NO_QUOTAS_CODES.includes(error.code)) return [];
+    if (error instanceof QuorateError && QUOTAS_UNSUPPORTED_CODES.includes(error.code)) return [];
     throw error;
   }
 }

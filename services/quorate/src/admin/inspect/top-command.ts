@@ -34,7 +34,7 @@ interface TopFlags extends OutputFlags {
 const REFRESH_INTERVAL_MS = 1000;
 const CLEAR_SCREEN = "\x1b[H\x1b[J";
 
-/** `quorate top`: who loads the cluster. */
+/** `quorate top`: shows which clients, users and key prefixes cause the cluster's load. */
 export function topCommand(): Command {
   return clusterCommand("top")
     .description("show the live load: requests by client, service, user and prefix, until Ctrl-C")
@@ -59,10 +59,10 @@ export function topCommand(): Command {
         let lines = await fetchLines(client);
         if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(textLines(lines));
         for (;;) {
-          const fitting = lines
+          const visibleLines = lines
             .slice(0, (stdout.rows || Infinity) - 1)
             .map((line) => line.slice(0, stdout.columns || Infinity));
-          stdout.write(`${CLEAR_SCREEN}${fitting.join("\n")}\n`);
+          stdout.write(`${CLEAR_SCREEN}${visibleLines.join("\n")}\n`);
           await pause(REFRESH_INTERVAL_MS);
           lines = await fetchLines(client).catch(failureLines);
         }
@@ -71,8 +71,8 @@ export function topCommand(): Command {
 }
 
 /**
- * Shows an error instead of the tables. The display keeps running, because people watch it precisely when the
- * cluster is in trouble.
+ * Returns an error message to show instead of the tables. The display keeps running, because people watch it
+ * precisely when the cluster is in trouble.
  */
 function failureLines(error: unknown): string[] {
   if (!(error instanceof QuorateError)) throw error;
@@ -80,7 +80,8 @@ function failureLines(error: unknown): string[] {
 }
 
 /**
- * Returns one screen of `quorate top`. Its tables have no borders, so that they fit into a terminal together.
+ * Returns the lines of one `quorate top` screen. The tables have no borders, so that all of them fit into a
+ * terminal.
  */
 function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, order: LoadOrder): string[] {
   const { activity } = details;
@@ -102,10 +103,10 @@ function alignTables(tables: readonly TextTable[]): string[] {
     .filter(({ rows }) => rows.length > 0)
     .flatMap(({ head, rows }) => [[], head.map((title) => title.toUpperCase()), ...rows])
     .map((cells) => cells.map(printable));
-  const widthOf = (column: number): number => maxOf(lines.map((cells) => cells[column]?.length ?? 0));
+  const columnWidth = (column: number): number => maxOf(lines.map((cells) => cells[column]?.length ?? 0));
   return lines.map((cells) =>
     cells
-      .map((cell, column) => cell.padEnd(widthOf(column)))
+      .map((cell, column) => cell.padEnd(columnWidth(column)))
       .join("  ")
       .trimEnd(),
   );

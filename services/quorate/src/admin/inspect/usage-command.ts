@@ -34,12 +34,12 @@ interface UsageFlags extends OutputFlags {
 const DEPTH_MAX = 16;
 const LIMIT_MAX = 200;
 /**
- * The default timeout of a usage request. It is long, because a member that has just started must count its
- * keys first.
+ * The default timeout of a storage usage request. The timeout is long, because a member that has just started
+ * must count its keys first.
  */
 const USAGE_TIMEOUT_MS = 300_000;
 
-/** `quorate usage`: what fills the store. */
+/** `quorate usage`: shows which key prefixes take up the most space. */
 export function usageCommand(): Command {
   return clusterCommand("usage")
     .description("show what fills the store: size, number of keys and growth of the largest prefixes")
@@ -59,7 +59,8 @@ export function usageCommand(): Command {
       const callOptions =
         (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
       await withClient(flags, async (client) => {
-        // These calls have the short timeout, so a cluster without a majority is reported soon.
+        // Make these calls first: they use the short default timeout, so a cluster without a quorum is
+        // reported quickly.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
           (seconds) => printIfTerminal(`The member is still counting its keys (${seconds} s).`),
@@ -68,7 +69,8 @@ export function usageCommand(): Command {
           ),
         );
         const { name } = rows[0]!;
-        // The quota of an outer prefix limits this one too.
+        // Show the quotas inside the requested prefix, and also those of enclosing prefixes, which limit this
+        // prefix too.
         const quotas = (await readGauges(client))
           .filter(
             (quota) =>
@@ -89,10 +91,10 @@ export function usageCommand(): Command {
 }
 
 /** Returns the lines that say what the table leaves out. */
-function omittedKeysLines([total, ...parts]: readonly UsageRow[]): string[] {
-  const { name, keys } = total!;
+function omittedKeysLines([totalRow, ...subprefixRows]: readonly UsageRow[]): string[] {
+  const { name, keys } = totalRow!;
   if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${truncateText(name)}".`];
-  const omittedKeys = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
+  const omittedKeys = subprefixRows.reduce((remainingKeys, part) => (part.depth === 1 ? remainingKeys - part.keys : remainingKeys), keys);
   return omittedKeys > 0
     ? [`Other parts hold ${numberText(omittedKeys)} of these keys. A higher --limit shows more of them.`]
     : [];

@@ -22,9 +22,9 @@ export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms):
 }
 
 async function disarmAll(client: QuorateClient, options: CallOptions): Promise<readonly Alarm[]> {
-  const active = await client.alarms(options);
-  for (const alarm of active) await client.disarm(alarm);
-  return active;
+  const activeAlarms = await client.alarms(options);
+  for (const alarm of activeAlarms) await client.disarm(alarm);
+  return activeAlarms;
 }
 
 /** Writes a line for each alarm, as etcdctl does. */

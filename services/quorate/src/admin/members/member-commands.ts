@@ -31,19 +31,19 @@ export function memberCommand(): Command {
 export function memberChangeCommands(render: typeof renderAddition = renderAddition): Command[] {
   return [
     addCommand(render),
-    changeCommand(
+    membershipChangeCommand(
       "remove",
       "removed from",
       "remove a member permanently; its process exits by itself",
       (client, id, options) => client.remove(id, options),
     ),
-    changeCommand(
+    membershipChangeCommand(
       "promote",
       "promoted in",
       "make a learner a voter, once it has caught up",
       (client, id, options) => client.promote(id, options),
     ),
-    changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, options, flags) =>
+    membershipChangeCommand("update", "updated in", "change the peer URLs of a member", (client, id, options, flags) =>
       client.update(id, parsePeerUrls(flags), options),
     ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
   ];
@@ -51,7 +51,7 @@ export function memberChangeCommands(render: typeof renderAddition = renderAddit
 
 export function memberListCommand(
   name: string,
-  rendererOf: (flags: HexFlags) => Renderer<readonly Member[]> = () => renderMembers,
+  createRenderer: (flags: HexFlags) => Renderer<readonly Member[]> = () => renderMembers,
 ): Command {
   return clusterCommand(name)
     .description("list the members")
@@ -61,7 +61,7 @@ export function memberListCommand(
       return printCall(
         flags,
         (client, options) => client.members({ ...options, serializable }),
-        rendererOf(flags),
+        createRenderer(flags),
       );
     });
 }
@@ -71,8 +71,8 @@ export function moveLeaderCommand(): Command {
   return clusterCommand("move-leader")
     .description("transfer the leadership to another voter")
     .argument("<id>", "in hexadecimal")
-    .action(async (text: string, flags: OutputFlags) => {
-      const id = parseMemberId(text);
+    .action(async (idText: string, flags: OutputFlags) => {
+      const id = parseMemberId(idText);
       await printCall(
         withKnownFormat(flags),
         async (client, options) => {
@@ -80,11 +80,11 @@ export function moveLeaderCommand(): Command {
           await client.membership.moveLeader(id, options);
           return leaderId;
         },
-        // etcd's response is empty.
-        (from, format) =>
+        // The JSON output is `{}`, because etcd's MoveLeader response is empty.
+        (previousLeaderId, format) =>
           format === "json"
             ? jsonLine({})
-            : textLine(`Leadership transferred from ${hexId(from)} to ${hexId(id)}`),
+            : textLine(`Leadership transferred from ${hexId(previousLeaderId)} to ${hexId(id)}`),
       );
     });
 }
@@ -132,11 +132,11 @@ function recoverCommand(): Command {
     });
 }
 
-function changeCommand(
+function membershipChangeCommand(
   name: string,
   pastTenseVerb: string,
   description: string,
-  change: (
+  applyChange: (
     membership: ClusterMembership,
     id: bigint,
     options: CallOptions,
@@ -146,11 +146,11 @@ function changeCommand(
   return clusterCommand(name)
     .description(description)
     .argument("<id>", "in hexadecimal")
-    .action(async (text: string, flags: PeerUrlFlags) => {
-      const id = parseMemberId(text);
+    .action(async (idText: string, flags: PeerUrlFlags) => {
+      const id = parseMemberId(idText);
       await printCall(
         flags,
-        (client, options) => change(client.membership, id, options, flags),
+        (client, options) => applyChange(client.membership, id, options, flags),
         (result, format) => renderChange(id, pastTenseVerb, result, format),
       );
     });
@@ -169,7 +169,7 @@ function parsePeerUrls({ peerUrls }: PeerUrlFlags): string[] {
 /**
  * Parses a member id.
  *
- * @throws {CommandError} It isn't hexadecimal.
+ * @throws {CommandError} The id isn't hexadecimal.
  */
 function parseMemberId(text: string): bigint {
   try {
@@ -214,7 +214,7 @@ export function statusCommand(): Command {
         },
       );
       process.stdout.write(renderStatus(status, format, sites));
-      // Standard error, so that scripts that read the output are not affected.
+      // Warnings go to standard error, so that scripts that parse the output are not affected.
       for (const { text, remedy } of advice) process.stderr.write(textLine(`warning: ${text}. ${remedy}`));
     });
 }

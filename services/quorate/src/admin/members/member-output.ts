@@ -17,7 +17,10 @@ import {
   type JsonObject,
 } from "../../output/output-format";
 
-/** The status fields that etcdctl also prints. They have etcdctl's name and position in the output. */
+/**
+ * The status fields that etcdctl also prints. In the output, these fields have the same names and positions
+ * as in etcdctl's.
+ */
 const ETCDCTL_FIELDS: ReadonlySet<string> = new Set<keyof MemberStatus>([
   "memberId",
   "clusterId",
@@ -34,8 +37,8 @@ const ETCDCTL_FIELDS: ReadonlySet<string> = new Set<keyof MemberStatus>([
 ]);
 
 /**
- * Writes JSON and fields like `etcdctl endpoint status`, but without the endpoint, because clients of a
- * broker have none.
+ * Formats a member's status. The `json` and `fields` formats match `etcdctl endpoint status`, except that
+ * they have no endpoint, because a client that connects through a broker has none.
  */
 export function renderStatus(
   status: MemberStatus,
@@ -115,12 +118,12 @@ export function renderMembers(
 export type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
 
 /**
- * Formats the result of `member add`. The first line is the same as etcdctl's. The variables are for a
- * raft-node, which also needs the cluster's name, a broker and a directory.
+ * Formats the result of `member add`. The first line is the same as etcdctl's. The printed environment
+ * variables are for starting a raft-node, which also needs the cluster name, a broker and a data directory.
  */
-export function renderAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
-  const { header, member, members } = added;
-  if (format !== "simple") return renderChange(member.id, "", added, format, member);
+export function renderAddition(name: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+  const { header, member, members } = addition;
+  if (format !== "simple") return renderChange(member.id, "", addition, format, member);
   return textLines([
     `Member ${paddedId(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${paddedId(header.clusterId)}`,
     "",
@@ -128,14 +131,14 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
     `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
     `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
     `QUORATE_INITIAL_CLUSTER_STATE="join"`,
-    ...(areRaftNodes(members) ? [] : startCommandLines(name, added)),
+    ...(areRaftNodes(members) ? [] : startCommandLines(name, addition)),
     ...quorumWarning(name, members),
   ]);
 }
 
 /**
- * Returns true if the cluster has separate raft-nodes. They reach their peers through a broker, and so have
- * no HTTP peer URLs.
+ * Returns true if the members are standalone raft-node processes. Raft-nodes reach their peers through a
+ * broker, and so have no HTTP peer URLs.
  */
 export function areRaftNodes(members: readonly Member[]): boolean {
   return members.some(
@@ -144,29 +147,29 @@ export function areRaftNodes(members: readonly Member[]): boolean {
 }
 
 /** Returns the command that starts an added member. */
-function startCommandLines(name: string, added: NamedAddition): string[] {
-  const { member, cluster } = added;
-  const token = cluster === undefined ? ", and the others' token" : "";
+function startCommandLines(name: string, addition: NamedAddition): string[] {
+  const { member, cluster } = addition;
+  const tokenHint = cluster === undefined ? ", and the others' token" : "";
   return [
     "",
-    `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${token}:`,
+    `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${tokenHint}:`,
     `  ${commandName()} member --name ${shellQuote(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
     `    --initial-advertise-peer-urls ${shellQuote(member.peerUrls.join())} --listen-peer-urls ${shellQuote(member.peerUrls.join())} \\`,
-    `    --initial-cluster ${shellQuote(initialCluster(name, added))}`,
+    `    --initial-cluster ${shellQuote(initialCluster(name, addition))}`,
   ];
 }
 
 /**
- * Returns a warning if the cluster has no quorum until the new member starts. A new voter counts at once, so
- * a cluster of one accepts no writes until the second member runs.
+ * Returns a warning if the cluster has no quorum until the new member starts. A new voter counts toward the
+ * quorum at once. For example, a single-member cluster accepts no writes until the second member runs.
  */
 export function quorumWarning(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const started = voters.filter((voter) => voter.name !== "");
-  if (isMajority(started.length, voters.length)) return [];
+  const startedVoters = voters.filter((voter) => voter.name !== "");
+  if (isMajority(startedVoters.length, voters.length)) return [];
   return [
     "",
-    `The cluster takes no writes until ${name} runs: ${started.length} of ${voters.length} voters are no majority.`,
+    `The cluster takes no writes until ${name} runs: ${startedVoters.length} of ${voters.length} voters are no majority.`,
     `If ${name} can't come, \`${commandName()} doctor\` tells the way out.`,
   ];
 }
@@ -174,9 +177,9 @@ export function quorumWarning(name: string, members: readonly Member[]): string[
 /** Returns the value of `--initial-cluster` for a new member, as etcdctl prints it. */
 export function initialCluster(name: string, { member, members }: MemberAddition): string {
   return members
-    .flatMap((listed) =>
-      listed.peerUrls.map(
-        (url) => `${listed.id === member.id ? name : listed.name || hexId(listed.id)}=${url}`,
+    .flatMap((listedMember) =>
+      listedMember.peerUrls.map(
+        (url) => `${listedMember.id === member.id ? name : listedMember.name || hexId(listedMember.id)}=${url}`,
       ),
     )
     .join();
@@ -243,8 +246,8 @@ function statusJson(status: MemberStatus): JsonObject {
 }
 
 /**
- * Returns the values that only Quorate has. They are printed under their own names, so a new one needs no
- * edit here.
+ * Returns the status fields that Quorate has and etcd lacks. Each is printed under its property name, so a
+ * new field needs no change here.
  */
 function quorateOnlyFields(status: MemberStatus): Field[] {
   return (Object.entries(status) as Field[]).filter(([name]) => !ETCDCTL_FIELDS.has(name));

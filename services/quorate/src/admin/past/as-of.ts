@@ -13,7 +13,8 @@ export type Moment = { readonly revision: number } | ParsedTime;
 export function parseMoment(text: string, now = STARTED_AT, flag = "--as-of"): Moment {
   if (/^\d+$/.test(text.trim())) return { revision: countOf(flag, text.trim()) };
   const moment = parseTimeFlag(flag, text, now, "a revision, ");
-  // A wrong time zone would otherwise look like a plan with nothing to do.
+  // Reject a future time. A wrong time zone would otherwise silently select the current state, and the
+  // command would find nothing to do.
   if (moment.time > now + 60_000)
     throw new CommandError(`${flag} ${text} is in the future: it is ${new Date(now).toISOString()} now.`);
   return moment;

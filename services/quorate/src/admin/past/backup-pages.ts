@@ -1,6 +1,5 @@
 /**
- * Reads keys from the backups of the running cluster's own history, and from no other unless the user has
- * chosen it.
+ * One page of keys as they were at a past revision, read from the cluster's history, a backup or a snapshot.
  */
 import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
@@ -20,8 +19,8 @@ import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
 export interface KeyPage {
   readonly revision: number;
   /**
-   * If a time was requested: the last revision that may have been written by then. `undefined` if that is
-   * unknown.
+   * If the user requested a time: the highest revision that may have been written by that time. `undefined`
+   * if that revision is unknown.
    */
   readonly latestRevision?: number | undefined;
   readonly keyValues: readonly KeyValue[];
@@ -30,16 +29,21 @@ export interface KeyPage {
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
 /**
- * How many live keys of the whole store, and how many of the selected range, are compared with the backups.
+ * How many live keys are compared with a backup, to check that the backup is from this cluster. This many are
+ * sampled from the whole store, and as many from the selected range.
  */
 const SAMPLE_SIZE = 50;
 
-/** A restore point that should be from the running cluster's own past. `check` verifies that. */
+/**
+ * An opened backup that is expected to be an earlier state of the running cluster. `check` verifies that
+ * expectation.
+ */
 export interface OwnBackup extends AsyncDisposable {
   readonly opened: OpenRestorePoint;
   readonly past: readonly OwnPast[];
   /**
-   * Verifies that the restored state is this cluster's past. It must be called before that state is used.
+   * Verifies that the restored state is an earlier state of this cluster. Call this before the restored state
+   * is used.
    *
    * @throws {CommandError} The state may be another cluster's.
    */
@@ -59,12 +63,12 @@ export async function* backupPages(
   try {
     await using ownBackup = await openOwnBackup(choice, range, client);
     const { point, state } = ownBackup.opened;
-    using rows = new RowProgress(point);
-    const check = (lookUp: KeyLookup): void => {
-      rows.end();
+    using rowProgress = new RowProgress(point);
+    const checkOrigin = (lookUp: KeyLookup): void => {
+      rowProgress.end();
       ownBackup.check(lookUp);
     };
-    const request = { ...state, scratchDirectory: tmpdir(), check, progress: rows.progress };
+    const request = { ...state, scratchDirectory: tmpdir(), check: checkOrigin, progress: rowProgress.progress };
     for await (const page of rangeInScratchDirectory(request, { key: range.start, rangeEnd: range.end }))
       yield {
         revision: point.revision,
@@ -77,8 +81,8 @@ export async function* backupPages(
 }
 
 /**
- * Turns a backup error into a `CommandError`. An error without a code is unexpected, and is returned
- * unchanged, so that its stack is shown.
+ * Turns a backup error into a `CommandError`. An error without a code is unexpected. Such an error is
+ * returned unchanged, so that its stack trace is shown.
  */
 export function explainedBackupError(error: unknown): unknown {
   if (error instanceof CommandError || !(error instanceof Error && "code" in error)) return error;
@@ -86,10 +90,10 @@ export function explainedBackupError(error: unknown): unknown {
 }
 
 /**
- * Opens a restore point in the cluster's own backup history.
+ * Opens a restore point in the running cluster's own backups.
  *
- * @param onHistories Called with the histories that are the cluster's past, even if no restore point is found
- *   then.
+ * @param onHistories Called with the backup histories of this cluster and of the clusters that it was
+ *   restored from, even if no restore point is found afterwards.
  * @throws The errors of `openRestorePoint`.
  */
 export async function openOwnBackup(
@@ -99,26 +103,27 @@ export async function openOwnBackup(
   onHistories?: (past: readonly OwnPast[]) => void,
 ): Promise<OwnBackup> {
   const { clusterId } = await currentHeader({ range }, client);
-  const overview = withRetries((options) => client.inspection.overview(options));
-  const lineage = (await ignoreErrorCode("UNIMPLEMENTED", overview))?.lineage; // etcd has none
-  const findOwnPast = (all: OpenRestorePoint["histories"]): OwnPast[] => {
-    const ownPast = findOwnPastHistories(all, clusterId, lineage);
+  const pendingOverview = withRetries((options) => client.inspection.overview(options));
+  const lineage = (await ignoreErrorCode("UNIMPLEMENTED", pendingOverview))?.lineage; // etcd has no overview
+  const findOwnPast = (allHistories: OpenRestorePoint["histories"]): OwnPast[] => {
+    const ownPast = findOwnPastHistories(allHistories, clusterId, lineage);
     onHistories?.(ownPast);
     return ownPast;
   };
-  // If it is unknown which cluster this one was restored from, only a sample of live keys can show whether a
-  // backup is its past.
+  // If it is unknown which cluster this cluster was restored from, the backups can't be matched by cluster
+  // identity. Only comparing a sample of live keys can then show that a backup is an earlier state of this
+  // cluster.
   const hasUnknownSource = lineage === undefined || lineage.hasUnknownSource === true;
   await using stack = new AsyncDisposableStack();
-  const opened = stack.use(await openOwnRestorePoint(choice, findOwnPast, hasUnknownSource));
-  const past = findOwnPast(opened.histories);
+  const restorePoint = stack.use(await openOwnRestorePoint(choice, findOwnPast, hasUnknownSource));
+  const ownPastHistories = findOwnPast(restorePoint.histories);
   const unchangedSample = (await liveSample(range, client)).filter(
-    ({ modRevision }) => modRevision <= opened.point.revision,
+    ({ modRevision }) => modRevision <= restorePoint.point.revision,
   );
-  const check = (lookUp: KeyLookup): void => {
+  const checkOrigin = (lookUp: KeyLookup): void => {
     const matchesSample = unchangedSample.every((live) => isSameVersion(live, lookUp(live.key)));
-    if (matchesSample && isInPast(past, opened)) return;
-    const { id } = opened.history;
+    if (matchesSample && isInPast(ownPastHistories, restorePoint)) return;
+    const { id } = restorePoint.history;
     const warning = `These backups are of the history ${id}, which is not known to be this cluster's past`;
     if (
       (choice.history ?? choice.backup) === undefined &&
@@ -130,8 +135,8 @@ export async function openOwnBackup(
     printWarning(`${warning}. They may have another cluster's keys`);
   };
   tuneForBulkData();
-  const owned = stack.move();
-  return { opened, past, check, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  const resources = stack.move();
+  return { opened: restorePoint, past: ownPastHistories, check: checkOrigin, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }
 
 async function openOwnRestorePoint(
@@ -140,35 +145,38 @@ async function openOwnRestorePoint(
   hasUnknownSource: boolean,
 ): Promise<OpenRestorePoint> {
   const open = (pointChoice: BackupChoice) =>
-    openRestorePoint(pointChoice, (all) => findOwnPast(all)[0]?.history);
-  const opened = await open(choice).catch((error: unknown) => {
-    const refusal = error instanceof CommandError ? error.cause : error;
-    // The cluster's own history may begin after the requested point, so the other histories are tried. That
-    // isn't done for the newest state: if that is in doubt, no other history can replace it.
+    openRestorePoint(pointChoice, (allHistories) => findOwnPast(allHistories)[0]?.history);
+  const restorePoint = await open(choice).catch((error: unknown) => {
+    const plannerError = error instanceof CommandError ? error.cause : error;
+    // The cluster's own backups may begin after the requested point, so try the backups of other clusters in
+    // the store. Don't do that if the newest state was requested: no other cluster's backups can stand in for
+    // that state.
     if (
-      !(refusal instanceof NoSuchBackupError) ||
+      !(plannerError instanceof NoSuchBackupError) ||
       !hasUnknownSource ||
       parseRestoreTarget(choice) === "newest"
     )
       throw error;
     return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
-  // For a cluster without backups of its own, the newest state is the one that it was restored from.
-  const { revision = Infinity } = findOwnPast(opened.histories)[0] ?? {};
+  // If the cluster has no backups of its own, its newest backed-up state is the revision that it was restored
+  // from.
+  const { revision: lastOwnRevision = Infinity } = findOwnPast(restorePoint.histories)[0] ?? {};
   if (
     parseRestoreTarget(choice) !== "newest" ||
     choice.history !== undefined ||
-    opened.point.revision <= revision
+    restorePoint.point.revision <= lastOwnRevision
   )
-    return opened;
-  await opened[Symbol.asyncDispose]();
-  return await open({ ...choice, toRevision: `${revision}` });
+    return restorePoint;
+  await restorePoint[Symbol.asyncDispose]();
+  return await open({ ...choice, toRevision: `${lastOwnRevision}` });
 }
 
 /**
- * Returns a sample of live keys: some of the range, some of the whole store, and `extraKeys`, as far as the
- * user may read them. A true copy of the cluster's past has each of them that hasn't changed since. This
- * comparison also detects a rollback that no agent has noticed.
+ * Returns a sample of live keys: some from the range, some from the whole store, and `extraKeys`. Keys that
+ * the user may not read are skipped. A genuine backup of this cluster must contain every sampled key that
+ * hasn't changed since the backup. Comparing the sample also detects a rollback that no backup agent has
+ * noticed.
  *
  * @param revision 0: the newest.
  */
@@ -178,19 +186,19 @@ export async function liveSample(
   revision = 0,
   extraKeys: readonly Bytes[] = [],
 ): Promise<KeyValue[]> {
-  const read = async (keys: KeyRange): Promise<readonly KeyValue[]> =>
-    (await withRetries((options) => client.range(keys, { ...options, revision, limit: SAMPLE_SIZE })))
+  const readSample = async (sampleRange: KeyRange): Promise<readonly KeyValue[]> =>
+    (await withRetries((options) => client.range(sampleRange, { ...options, revision, limit: SAMPLE_SIZE })))
       .keyValues;
-  const others = [everyKey(), ...extraKeys.map(exactly)].map(
-    async (keys) => (await ignoreErrorCode("PERMISSION_DENIED", read(keys))) ?? [],
+  const optionalReads = [everyKey(), ...extraKeys.map(exactly)].map(
+    async (sampleRange) => (await ignoreErrorCode("PERMISSION_DENIED", readSample(sampleRange))) ?? [],
   );
-  return (await Promise.all([...others, read(range)])).flat();
+  return (await Promise.all([...optionalReads, readSample(range)])).flat();
 }
 
-export function isSameVersion(live: KeyValue, saved: ReturnType<KeyLookup> | KeyValue): boolean {
+export function isSameVersion(liveKeyValue: KeyValue, savedKeyValue: ReturnType<KeyLookup> | KeyValue): boolean {
   return (
-    saved?.createRevision === live.createRevision &&
-    saved.modRevision === live.modRevision &&
-    equalBytes(saved.value, live.value)
+    savedKeyValue?.createRevision === liveKeyValue.createRevision &&
+    savedKeyValue.modRevision === liveKeyValue.modRevision &&
+    equalBytes(savedKeyValue.value, liveKeyValue.value)
   );
 }

@@ -1,7 +1,4 @@
-/**
- * Small reads from the running cluster, which are shared by the code that reads history, backups and
- * snapshots.
- */
+/** The keys that a command has selected: a key range, and optionally a filter within that range. */
 import {
   QuorateError,
   type KeyRange,
@@ -13,7 +10,7 @@ import { withRetries } from "../../connection/retries";
 
 export interface KeySelection {
   readonly range: KeyRange;
-  /** Filters the keys of the range. Default: all are selected. */
+  /** Returns whether a key in the range is selected. By default, all keys in the range are. */
   readonly has?: (key: Uint8Array) => boolean;
 }
 
@@ -29,10 +26,10 @@ export async function currentHeader(
   client: Client,
   revision = 0,
 ): Promise<ResponseHeader> {
-  const read = withRetries((options) =>
+  const pendingRead = withRetries((options) =>
     client.range(range, { ...options, revision, limit: 1, keysOnly: true }),
   );
-  return (await read).header;
+  return (await pendingRead).header;
 }
 
 /** Returns false if the revision is compacted. */
@@ -50,17 +47,17 @@ export function versionAt(
   revision: number,
   client: Pick<QuorateClient, "get">,
 ): Promise<KeyValue | undefined> {
-  const read = withRetries((options) => client.get(key, { ...options, revision }));
-  return ignoreErrorCode("OUT_OF_RANGE", read);
+  const pendingRead = withRetries((options) => client.get(key, { ...options, revision }));
+  return ignoreErrorCode("OUT_OF_RANGE", pendingRead);
 }
 
 /** Awaits a read, and returns `undefined` if it fails with this error code. */
 export async function ignoreErrorCode<T>(
   code: QuorateError["code"],
-  read: Promise<T>,
+  pendingRead: Promise<T>,
 ): Promise<T | undefined> {
   try {
-    return await read;
+    return await pendingRead;
   } catch (error) {
     if (error instanceof QuorateError && error.code === code) return undefined;
     throw error;

@@ -7,20 +7,21 @@ import { findRememberedBackups } from "../restore/remembered-backups";
 import type { BackupChoice } from "../restore/restore-flags";
 
 /**
- * Returns the backups to read. The running agent reports how far they reach and, without `--from`, where they
- * are.
+ * Returns the backups to read. The running backup agent reports which backups should exist. If `--from` is
+ * not given, the agent also reports where they are stored.
  *
- * @param reason Why the cluster's history isn't enough. It starts the error message if no backups are found.
+ * @param reason Why the cluster's history isn't enough. This text starts the error message if no backups are
+ *   found.
  */
 export async function findBackupsToRead(
   flags: OutputFlags & Partial<BackupChoice>,
   cluster: string | undefined,
   reason: string,
 ): Promise<BackupChoice> {
-  // With only a client address, an agent can be reached only through admin/env.sh. A broker on this machine
-  // may belong to another cluster.
+  // If the command has only a client address, the backup agent can be reached only with the settings from
+  // admin/env.sh. A broker that happens to run on this machine may belong to another cluster.
   const canReachAgent = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
-  const agentBackups = canReachAgent ? await agentTarget(flags) : undefined;
+  const agentBackups = canReachAgent ? await tryFindBackupTarget(flags) : undefined;
   const defaults = flags.from === undefined ? agentBackups : undefined;
   const { history, from = defaults?.target, clusterOf = defaults?.cluster } = flags;
   const { encryptionKeyFile = defaults?.encryptionKeyFile } = flags;
@@ -45,7 +46,7 @@ export async function findBackupsToRead(
   };
 }
 
-async function agentTarget(flags: OutputFlags): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
+async function tryFindBackupTarget(flags: OutputFlags): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
   try {
     return await findTarget(flags);
   } catch (error) {

@@ -1,20 +1,24 @@
-/** Decides whether a backup is the running cluster's own past. */
+/** Decides whether a backup is an earlier state of the running cluster. */
 import { historyOfCluster, type History, type Manifest, type RestorePlan } from "@quorate/backup";
 import { parseHexId } from "@quorate/base";
 import type { LineageFacts } from "@quorate/inspection";
 import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 
-/** A backup history, with the last revision up to which it is the running cluster's past. */
+/**
+ * A backup history (the backups of one cluster), and the last revision that the running cluster shares with
+ * that history.
+ */
 export interface OwnPast {
   readonly history: History<Manifest>;
   readonly revision: number;
 }
 
 /**
- * Returns the cluster's own backup history and those that it was restored from, the most recent first. For a
- * cluster without backups of its own, the list starts with its source.
+ * Returns the running cluster's own backup history, followed by the histories of the clusters that it was
+ * restored from, the most recent first. If the cluster has no backups of its own, the list starts with the
+ * history that it was restored from.
  *
- * @param lineage `undefined` for etcd, which reports only the cluster id.
+ * @param lineage The cluster's identity and origin. `undefined` for etcd, which reports only the cluster id.
  */
 export function findOwnPastHistories(
   histories: readonly History<Manifest>[],
@@ -22,21 +26,21 @@ export function findOwnPastHistories(
   lineage: LineageFacts | undefined,
 ): OwnPast[] {
   const ownHistory = historyOfCluster(histories, { clusterId, mark: lineage?.mark });
-  const past: OwnPast[] = [];
-  let next =
+  const pastHistories: OwnPast[] = [];
+  let nextHistory =
     ownHistory === undefined
       ? findSourceHistory(histories, lineage?.source)
       : { history: ownHistory, revision: Infinity };
-  while (next !== undefined) {
-    past.push(next);
-    const { source } = next.history;
-    next = source && { history: source.history, revision: Math.min(source.revision, next.revision) };
+  while (nextHistory !== undefined) {
+    pastHistories.push(nextHistory);
+    const { source } = nextHistory.history;
+    nextHistory = source && { history: source.history, revision: Math.min(source.revision, nextHistory.revision) };
   }
-  return past;
+  return pastHistories;
 }
 
-export function isInPast(past: readonly OwnPast[], { history, point }: RestorePlan): boolean {
-  return past.some((entry) => entry.history === history && point.revision <= entry.revision);
+export function isInPast(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
+  return pastHistories.some((pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision);
 }
 
 function findSourceHistory(

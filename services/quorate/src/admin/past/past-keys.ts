@@ -21,10 +21,14 @@ export interface PastKeys {
   readonly warnings: readonly string[];
   /** Messages about selected keys that the pages lack. The list is complete once all pages have been read. */
   readonly gaps: string[];
-  /** Set when the last deletion is undone: the deleted keys, as binary strings. None of them exists now. */
+  /**
+   * Set if the command undoes the last deletion: the deleted keys, indexed by key as a binary string. None of
+   * these keys exists now.
+   */
   readonly deletions?: ReadonlyMap<string, DeletedKey>;
   /**
-   * Reads the keys of a later revision in the same way. Set if the revision may be inexact.
+   * Reads the same key selection at a later revision. Set if the revision that was found for a time may be
+   * inexact.
    *
    * @throws {CommandError} That revision can't be read.
    */
@@ -35,8 +39,8 @@ export interface PastRequest {
   readonly moment: Moment;
   readonly selection: KeySelection;
   /**
-   * True if the user has named the backups. They are then preferred to a history that knows the time only
-   * roughly.
+   * True if the user has named the backups with `--from`. The backups are then preferred whenever the cluster
+   * knows only roughly which revision belongs to the requested time.
    */
   readonly hasBackups: boolean;
   /** True if only the backups may be read, and not the cluster's history. */
@@ -44,16 +48,22 @@ export interface PastRequest {
   /**
    * Finds the cluster's backups.
    *
-   * @throws {CommandError} Their location is unknown.
+   * @throws {CommandError} The location of the backups is unknown.
    */
   readonly findBackups: (reason: string) => Promise<BackupChoice>;
 }
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "inspection">;
 
-/** The precision of times in the backups. The history counts as exact if it is at least as precise. */
+/**
+ * The precision of the write times in backups. A time from the cluster's history counts as exact if it is at
+ * least this precise.
+ */
 const BACKUP_TIME_PRECISION_MS = 2000;
-/** How to wait for the timestamp of the newest revision, which it gets within about a second. */
+/**
+ * The retry settings for fetching the timestamp of the newest revision. A revision gets its timestamp within
+ * about a second.
+ */
 const TIMESTAMP_RETRY = { attempts: 6, pauseMs: 500 };
 
 /**
@@ -69,20 +79,20 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     );
   const historyPoint = needsBackups ? undefined : await findRevisionInHistory(moment, selection, client);
   const isTimeInexact = historyPoint?.knownUntil !== undefined;
-  const latest =
+  const latestPossibleRevision =
     "time" in moment && !needsBackups ? await latestRevisionAt(moment.time, selection, client) : undefined;
   const withLatestRevision = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
-      const bound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latest ?? Infinity) : 0;
-      yield { ...page, latestRevision: bound === Infinity ? undefined : Math.max(bound, page.revision) };
+      const revisionUpperBound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latestPossibleRevision ?? Infinity) : 0;
+      yield { ...page, latestRevision: revisionUpperBound === Infinity ? undefined : Math.max(revisionUpperBound, page.revision) };
     }
   };
-  let store: BackupChoice | undefined;
+  let backupChoice: BackupChoice | undefined;
   const pagesAt = async (revision: number): Promise<AsyncIterable<KeyPage>> => {
     if (!needsBackups && (await isReadable(revision, selection, client)))
       return historyPages(revision, selection, client);
-    store ??= await findBackups(`Revision ${revision} is compacted`);
-    return backupPages({ ...store, toRevision: `${revision}` }, selection, client);
+    backupChoice ??= await findBackups(`Revision ${revision} is compacted`);
+    return backupPages({ ...backupChoice, toRevision: `${revision}` }, selection, client);
   };
   if (
     historyPoint !== undefined &&
@@ -104,46 +114,47 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       pagesAt,
     };
   }
-  store = await findBackups(
+  backupChoice = await findBackups(
     historyPoint === undefined
       ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
       : `Revision ${historyPoint.revision} is compacted`,
   );
   const revisionAtTime = isTimeInexact ? undefined : historyPoint?.revision;
-  const point =
+  const restorePointFlags =
     "time" in moment
       ? { toTime: timeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
-  const pages = withLatestRevision(backupPages({ ...store, ...point }, selection, client));
+  const pages = withLatestRevision(backupPages({ ...backupChoice, ...restorePointFlags }, selection, client));
   return { source: "backups", pages, warnings: [], gaps: [], pagesAt };
 }
 
 /**
- * Returns the revision of a moment: for a time, the last one that was certainly written by then. Returns
- * `undefined` if the cluster doesn't know.
+ * Converts a time or revision into a revision. For a time, returns the last revision that was certainly
+ * written by then. Returns `undefined` if the cluster has no timestamps that old.
  *
- * `knownUntil` is set if later revisions may also be from before that time.
+ * `knownUntil` is set if the result is inexact: the revision is known to be current only until `knownUntil`,
+ * and later revisions may also precede the requested time.
  */
 export async function findRevisionInHistory(
   moment: Moment,
   selection: KeySelection,
   client: Client,
 ): Promise<{ readonly revision: number; readonly knownUntil?: number } | undefined> {
-  const { revision: newest } = await currentHeader(selection, client);
+  const { revision: currentRevision } = await currentHeader(selection, client);
   if ("revision" in moment) {
-    if (moment.revision <= newest) return moment;
-    throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
+    if (moment.revision <= currentRevision) return moment;
+    throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`);
   }
   const {
     before,
     after,
-    isBeforeTimed: isTimed,
-  } = await bisect(newest, ({ latest }) => latest > moment.time, client);
-  if (!isTimed) return undefined;
-  const until =
-    after > newest ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
-  return moment.time - until > BACKUP_TIME_PRECISION_MS
-    ? { revision: before, knownUntil: until }
+    isBeforeTimed,
+  } = await bisectRevisionsByTime(currentRevision, ({ latest }) => latest > moment.time, client);
+  if (!isBeforeTimed) return undefined;
+  const knownUntil =
+    after > currentRevision ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
+  return moment.time - knownUntil > BACKUP_TIME_PRECISION_MS
+    ? { revision: before, knownUntil }
     : { revision: before };
 }
 
@@ -155,23 +166,23 @@ export async function latestRevisionAt(
   selection: KeySelection,
   client: Client,
 ): Promise<number | undefined> {
-  const { revision: newest } = await currentHeader(selection, client);
+  const { revision: currentRevision } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
     const {
       before,
       after,
-      isBeforeTimed: isTimed,
-      isAfterTimed: isSure,
-    } = await bisect(newest, ({ earliest }) => earliest > time, client);
-    if (isSure) return before;
-    if (!isTimed) return undefined;
-    if (after > newest || attempt === TIMESTAMP_RETRY.attempts) return newest;
+      isBeforeTimed,
+      isAfterTimed,
+    } = await bisectRevisionsByTime(currentRevision, ({ earliest }) => earliest > time, client);
+    if (isAfterTimed) return before;
+    if (!isBeforeTimed) return undefined;
+    if (after > currentRevision || attempt === TIMESTAMP_RETRY.attempts) return currentRevision;
     await pause(TIMESTAMP_RETRY.pauseMs);
   }
 }
 
 /** The result of a binary search by time: two adjacent revisions, one on each side of that time. */
-interface Boundary {
+interface RevisionBoundary {
   readonly before: number;
   readonly after: number;
   /** Whether the cluster knows the time of `before`. */
@@ -181,20 +192,20 @@ interface Boundary {
 }
 
 /**
- * Finds the first revision that is later than some time. The oldest revisions may have no time, and the very
- * newest may not have one yet.
+ * Uses binary search to find the first revision that was written after some time. The oldest revisions may
+ * have no timestamp, and the newest revision may not have its timestamp yet.
  */
-async function bisect(
-  newest: number,
+async function bisectRevisionsByTime(
+  currentRevision: number,
   isLater: (period: RevisionTime) => boolean,
   client: Client,
-): Promise<Boundary> {
-  let boundary = { before: 0, after: newest + 1, isBeforeTimed: false, isAfterTimed: false };
+): Promise<RevisionBoundary> {
+  let boundary = { before: 0, after: currentRevision + 1, isBeforeTimed: false, isAfterTimed: false };
   while (boundary.after - boundary.before > 1) {
     const middle = Math.floor((boundary.before + boundary.after) / 2);
-    const period = await fetchRevisionTime(middle, client);
-    const hasTime = period !== undefined;
-    if (hasTime ? isLater(period) : boundary.isBeforeTimed)
+    const writeTime = await fetchRevisionTime(middle, client);
+    const hasTime = writeTime !== undefined;
+    if (hasTime ? isLater(writeTime) : boundary.isBeforeTimed)
       boundary = { ...boundary, after: middle, isAfterTimed: hasTime };
     else boundary = { ...boundary, before: middle, isBeforeTimed: hasTime };
   }
@@ -206,15 +217,15 @@ async function fetchRevisionTime(revision: number, client: Client): Promise<Revi
 }
 
 /**
- * Returns the times at which revisions were written, or `undefined` for etcd, which records none. Any other
- * failure is thrown, because ignoring it would lead a search to a wrong revision.
+ * Returns the times at which revisions were written, or `undefined` for etcd, which records no times. Any
+ * other failure is thrown, because ignoring it would make a search by time find the wrong revision.
  */
 export async function fetchRevisionTimes(
   revisions: readonly number[],
   client: Pick<Client, "inspection">,
 ): Promise<ReadonlyMap<number, RevisionTime> | undefined> {
-  const read = withRetries((options) => client.inspection.revisionTimes(revisions, options));
-  return await ignoreErrorCode("UNIMPLEMENTED", read);
+  const pendingRead = withRetries((options) => client.inspection.revisionTimes(revisions, options));
+  return await ignoreErrorCode("UNIMPLEMENTED", pendingRead);
 }
 
 async function* historyPages(
@@ -222,16 +233,16 @@ async function* historyPages(
   { range, has }: KeySelection,
   client: Client,
 ): AsyncGenerator<KeyPage> {
-  // A filter such as one namespace selects a small part of the range. So only keys are listed, and only the
-  // selected values are fetched.
+  // A filter, such as one Kubernetes namespace, selects only a small part of the range. So with a filter, the
+  // keys are listed without values, and only the selected values are fetched.
   const keysOnly = has !== undefined;
   for await (const page of client.pages(range, { revision, keysOnly, timeoutMs: CALL_TIMEOUT_MS })) {
     const reads = page.keyValues
       .filter(({ key }) => has?.(key) ?? true)
-      .map(async (listed) =>
+      .map(async (listedKeyValue) =>
         keysOnly
-          ? (await withRetries((options) => client.get(listed.key, { ...options, revision })))!
-          : listed,
+          ? (await withRetries((options) => client.get(listedKeyValue.key, { ...options, revision })))!
+          : listedKeyValue,
       );
     yield { revision, keyValues: await Promise.all(reads) };
   }

@@ -29,8 +29,8 @@ export interface OriginEvidence {
   readonly snapshotUid: string | undefined;
   readonly liveUid: string | undefined;
   /**
-   * Keys that the cluster had at the snapshot's revision and may have changed since, each with what the
-   * snapshot has.
+   * A sample of keys that existed in the cluster at the snapshot's revision, and may have changed since. Each
+   * pair has the cluster's version of the key and the snapshot's version.
    */
   readonly sample: readonly { readonly live: KeyValue; readonly saved: KeyValue | undefined }[];
   readonly sharesMember: boolean;
@@ -38,39 +38,46 @@ export interface OriginEvidence {
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
 
-/** How many of the keys that were written last before the snapshot are compared. */
-const NEWEST_KEYS = 50;
+/**
+ * How many keys are sampled from the last writes before the snapshot, for comparing the snapshot with the
+ * cluster.
+ */
+const NEWEST_KEYS_SAMPLE_SIZE = 50;
 
-/** Returns why the snapshot must not be used, or `undefined` if it is from the cluster's past. */
+/**
+ * Returns why the snapshot must not be used, or `undefined` if the snapshot is an earlier state of the
+ * running cluster.
+ */
 export function snapshotRejectionReason(evidence: OriginEvidence): string | undefined {
   const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = evidence;
   const hasUids = snapshotUid !== undefined && liveUid !== undefined;
   if (hasUids && snapshotUid !== liveUid)
     return `is of another cluster: its namespace kube-system has the UID ${snapshotUid}, and this cluster's has ${liveUid}`;
-  const foreignText = "is of another cluster, or of a state that a restore has given up";
+  const otherClusterText = "is of another cluster, or of a state that a restore has given up";
   if (snapshotRevision > liveRevision)
-    return `${foreignText}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
-  const isUnchanged = ({ live }: OriginEvidence["sample"][number]): boolean =>
+    return `${otherClusterText}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
+  const isUnchangedSinceSnapshot = ({ live }: OriginEvidence["sample"][number]): boolean =>
     live.modRevision <= snapshotRevision;
-  const mismatch = sample.find((pair) =>
-    isUnchanged(pair)
+  const mismatchedKey = sample.find((pair) =>
+    isUnchangedSinceSnapshot(pair)
       ? !isSameVersion(pair.live, pair.saved)
       : pair.live.createRevision !== pair.saved?.createRevision,
   )?.live;
-  if (mismatch !== undefined)
-    return `${foreignText}: it lacks ${mismatch.keyText} as this cluster wrote it at revision ${lastKnownWrite(mismatch, snapshotRevision)}`;
-  const unchanged = sample.filter(isUnchanged);
-  // Encryption is randomized, so no other cluster has written the same bytes.
-  const sharesCiphertext = unchanged.some(({ live }) => decodeValue(live.value).format === "encrypted");
-  if (hasUids || sharesCiphertext || (evidence.sharesMember && unchanged.length > 0)) return undefined;
-  const lacking = unchanged.length > 0 ? "member" : "unchanged key";
-  return `may be of another cluster: the two share no ${lacking}, and no namespace kube-system`;
+  if (mismatchedKey !== undefined)
+    return `${otherClusterText}: it lacks ${mismatchedKey.keyText} as this cluster wrote it at revision ${lastKnownWrite(mismatchedKey, snapshotRevision)}`;
+  const unchangedPairs = sample.filter(isUnchangedSinceSnapshot);
+  // An equal encrypted value proves the origin: Kubernetes' encryption is randomized, so no other cluster has
+  // written the same bytes.
+  const sharesCiphertext = unchangedPairs.some(({ live }) => decodeValue(live.value).format === "encrypted");
+  if (hasUids || sharesCiphertext || (evidence.sharesMember && unchangedPairs.length > 0)) return undefined;
+  const missingEvidence = unchangedPairs.length > 0 ? "member" : "unchanged key";
+  return `may be of another cluster: the two share no ${missingEvidence}, and no namespace kube-system`;
 }
 
 /**
- * Checks that a snapshot is from the running cluster's past.
+ * Checks that a snapshot is an earlier state of the running cluster.
  *
- * @throws {CommandError} The snapshot is of another cluster, or nothing shows that it is of this one.
+ * @throws {CommandError} The snapshot is from another cluster, or nothing shows that it is from this cluster.
  */
 export async function requireOwnSnapshot(
   snapshot: Snapshot,
@@ -79,31 +86,32 @@ export async function requireOwnSnapshot(
   kubernetesPrefix = REGISTRY_PREFIX,
 ): Promise<void> {
   const { revision: liveRevision } = await currentHeader(selection, client);
-  // Keys that have changed since are evidence too, as long as the history has them.
+  // If the snapshot's revision isn't compacted, sample the cluster at that revision. Then keys that have
+  // changed since can be compared too.
   const isInHistory = await isReadable(snapshot.revision, selection, client);
-  const revision = isInHistory ? snapshot.revision : liveRevision;
-  const systemKey = `${kubernetesPrefix}namespaces/kube-system`;
-  const newestIn = (range: KeyRange): Promise<Uint8Array[]> =>
-    newestKeys(snapshot.revision, revision, range, client);
-  const newest =
-    (await ignoreErrorCode("PERMISSION_DENIED", newestIn(everyKey()))) ?? (await newestIn(selection.range));
-  const live = await liveSample(selection.range, client, revision, [systemKey, ...newest]);
-  const sampledKeys = new Set(live.map(({ key }) => binaryString(key)));
-  const has = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
-  const saved = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has })];
+  const sampleRevision = isInHistory ? snapshot.revision : liveRevision;
+  const kubeSystemKey = `${kubernetesPrefix}namespaces/kube-system`;
+  const findNewestKeysIn = (range: KeyRange): Promise<Uint8Array[]> =>
+    newestKeys(snapshot.revision, sampleRevision, range, client);
+  const lastWrittenKeys =
+    (await ignoreErrorCode("PERMISSION_DENIED", findNewestKeysIn(everyKey()))) ?? (await findNewestKeysIn(selection.range));
+  const liveKeyValues = await liveSample(selection.range, client, sampleRevision, [kubeSystemKey, ...lastWrittenKeys]);
+  const sampledKeys = new Set(liveKeyValues.map(({ key }) => binaryString(key)));
+  const isSampled = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
+  const snapshotKeyValues = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has: isSampled })];
   const kubeSystemUid = (keyValues: readonly KeyValue[]): string | undefined => {
-    const system = keyValues.find(({ keyText }) => keyText === systemKey);
-    return system && textAt(decodeObject(system.value), "metadata", "uid");
+    const kubeSystem = keyValues.find(({ keyText }) => keyText === kubeSystemKey);
+    return kubeSystem && textAt(decodeObject(kubeSystem.value), "metadata", "uid");
   };
   const members = await withRetries((options) => client.members(options));
   const rejectionReason = snapshotRejectionReason({
     snapshotRevision: snapshot.revision,
     liveRevision,
-    snapshotUid: kubeSystemUid(saved),
-    liveUid: kubeSystemUid(live),
-    sample: live
+    snapshotUid: kubeSystemUid(snapshotKeyValues),
+    liveUid: kubeSystemUid(liveKeyValues),
+    sample: liveKeyValues
       .filter(({ createRevision }) => createRevision <= snapshot.revision)
-      .map((keyValue) => ({ live: keyValue, saved: saved.find(({ key }) => equalBytes(key, keyValue.key)) })),
+      .map((keyValue) => ({ live: keyValue, saved: snapshotKeyValues.find(({ key }) => equalBytes(key, keyValue.key)) })),
     sharesMember: members.some(({ id }) => snapshot.memberIds.includes(hexId(id))),
   });
   if (rejectionReason !== undefined)
@@ -114,24 +122,27 @@ export async function requireOwnSnapshot(
 }
 
 /**
- * Returns the last revision up to `upTo` at which a key is known to have been written: its last change, or
- * else its creation.
+ * Returns the last revision at or before `maxRevision` at which the key is known to have been written. That
+ * is its mod revision, or else its create revision.
  */
-function lastKnownWrite({ createRevision, modRevision }: KeyValue, upTo: number): number {
-  return modRevision <= upTo ? modRevision : createRevision;
+function lastKnownWrite({ createRevision, modRevision }: KeyValue, maxRevision: number): number {
+  return modRevision <= maxRevision ? modRevision : createRevision;
 }
 
-/** Returns the keys of the range at `revision` that show the newest writes up to `upTo`. */
+/**
+ * Lists the range at `revision`, and returns the keys with the most recent known writes at or before
+ * `maxRevision`.
+ */
 async function newestKeys(
-  upTo: number,
+  maxRevision: number,
   revision: number,
   range: KeyRange,
   client: Client,
 ): Promise<Uint8Array[]> {
-  let newest: KeyValue[] = [];
+  let newestKeyValues: KeyValue[] = [];
   for await (const page of client.pages(range, { revision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
-    newest = [...newest, ...page.keyValues.filter(({ createRevision }) => createRevision <= upTo)]
-      .sort((a, b) => lastKnownWrite(b, upTo) - lastKnownWrite(a, upTo))
-      .slice(0, NEWEST_KEYS);
-  return newest.map(({ key }) => key);
+    newestKeyValues = [...newestKeyValues, ...page.keyValues.filter(({ createRevision }) => createRevision <= maxRevision)]
+      .sort((a, b) => lastKnownWrite(b, maxRevision) - lastKnownWrite(a, maxRevision))
+      .slice(0, NEWEST_KEYS_SAMPLE_SIZE);
+  return newestKeyValues.map(({ key }) => key);
 }

@@ -25,10 +25,13 @@ import type { KeyPage } from "./backup-pages";
 import type { KeySelection } from "./cluster-reads";
 import { ScratchFile } from "./scratch-file";
 
-/** The size limits of a page. All keys of a page are compared with the cluster at once. */
+/** The size limits of one page of snapshot keys. All keys of a page are compared with the cluster at once. */
 const PAGE_LIMITS = { keys: 500, bytes: 4 * 1024 * 1024 };
 
-/** True if `--from` names a file. Backups are in a directory, or have a URL. */
+/**
+ * Returns true if `--from` names a file, which must then be a snapshot. Backups are always in a directory or
+ * at a URL.
+ */
 export function isSnapshotFile(from: string | undefined): from is string {
   return from !== undefined && existsSync(from) && statSync(from).isFile();
 }
@@ -97,7 +100,9 @@ export class Snapshot implements Disposable {
       });
   }
 
-  /** Like {@link keysAt}. There is at least one page. */
+  /**
+   * Like {@link keysAt}, but yields the keys in pages. Always yields at least one page, which may be empty.
+   */
   *pagesAt(revision: number, selection: KeySelection): Generator<KeyPage> {
     let keyValues: KeyValue[] = [];
     let bytes = 0;
@@ -121,14 +126,14 @@ export class Snapshot implements Disposable {
  * Unpacks a zipped snapshot into a scratch file. A database needs random access, which a zip archive doesn't
  * allow.
  */
-async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
+async function unzip(path: string, scratchFile: ScratchFile): Promise<ScratchFile> {
   const archive = await openPromise(path);
   for await (const entry of archive.eachEntry()) {
     if (archive.entryCount > 1)
       throw new Error("the zip archive has several files. Unpack the snapshot first");
-    for await (const chunk of await archive.openReadStreamPromise(entry)) into.append(chunk as Uint8Array);
+    for await (const chunk of await archive.openReadStreamPromise(entry)) scratchFile.append(chunk as Uint8Array);
   }
-  return into;
+  return scratchFile;
 }
 
 export function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {

@@ -11,12 +11,14 @@ import { interruptible } from "../../terminal/interruption";
 import { ProgressLine } from "../../terminal/progress-line";
 import { queueNamed, warnIfMissing } from "./named-queue";
 
-/** A change of the jobs that a command names. */
+/** Describes how a command changes the queue jobs that the user has named. */
 interface JobsChange {
-  /** The name of the count in the JSON output. It is also the label of the progress line. */
+  /**
+   * The JSON field that holds the number of changed jobs. This name is also the label of the progress line.
+   */
   readonly field: string;
   readonly formatSummary: (count: number) => string;
-  /** The states in which a job can be changed. */
+  /** The job states that allow this change, as text for the error message. */
   readonly states: string;
   readonly changeJob: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
   /** The operation to apply to all dead jobs. Set only with `--all`. */
@@ -72,11 +74,11 @@ export function deleteDeadCommand(): Command {
 }
 
 function deadJobsCommand(
-  verb: string,
-  call: "retry" | "deleteDead",
+  commandName: string,
+  queueMethod: "retry" | "deleteDead",
   texts: Pick<JobsChange, "field" | "formatSummary">,
 ): Command {
-  return clusterCommand(verb)
+  return clusterCommand(commandName)
     .argument("<queue>")
     .argument("[ids...]")
     .option("--all", "all dead jobs of the queue")
@@ -85,8 +87,8 @@ function deadJobsCommand(
       return changeJobs(name, ids, flags, {
         ...texts,
         states: "dead",
-        changeJob: (queue, id, options) => queue[call](id, options),
-        ...(flags.all === true && { allDead: call }),
+        changeJob: (queue, id, options) => queue[queueMethod](id, options),
+        ...(flags.all === true && { allDead: queueMethod }),
       });
     });
 }
@@ -95,7 +97,7 @@ function changeJobs(
   name: string,
   ids: readonly string[],
   flags: OutputFlags,
-  { field, formatSummary, states, changeJob, allDead }: JobsChange,
+  { field, formatSummary, states: allowedStatesText, changeJob, allDead }: JobsChange,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const timeoutMs = parseRequestTimeoutMs(flags);
@@ -104,11 +106,11 @@ function changeJobs(
     const counts = await queue.counts();
     warnIfMissing(name, counts);
     const progress = new ProgressLine(process.stderr, "jobs");
-    const missing: string[] = [];
-    let count = 0;
-    const onChanged = (jobs: number): void => {
-      count += jobs;
-      progress.set(field, count, allDead === undefined ? ids.length : counts.dead);
+    const missingIds: string[] = [];
+    let changedCount = 0;
+    const onChanged = (jobCount: number): void => {
+      changedCount += jobCount;
+      progress.set(field, changedCount, allDead === undefined ? ids.length : counts.dead);
     };
     const exitCode = await interruptible(async (signal) => {
       try {
@@ -116,7 +118,7 @@ function changeJobs(
         for (const id of ids) {
           if (signal.aborted) break;
           if (await changeJob(queue, id, { timeoutMs })) onChanged(1);
-          else missing.push(id);
+          else missingIds.push(id);
         }
       } catch (error) {
         if (!signal.aborted) throw error;
@@ -126,13 +128,13 @@ function changeJobs(
       if (signal.aborted) throw new QuorateError("CANCELLED", "interrupted", "definite");
       return 0;
     });
-    process.stdout.write(renderCounts(formatSummary(count), { [field]: count }, format));
+    process.stdout.write(renderCounts(formatSummary(changedCount), { [field]: changedCount }, format));
     if (exitCode !== 0) {
       process.stderr.write(textLine("Interrupted. Run the command again for the other jobs."));
       process.exitCode = exitCode;
       return;
     }
-    if (missing.length > 0)
-      throw new CommandError(`The queue ${name} has no ${states} job ${missing.join(", ")}.`, 1);
+    if (missingIds.length > 0)
+      throw new CommandError(`The queue ${name} has no ${allowedStatesText} job ${missingIds.join(", ")}.`, 1);
   });
 }

@@ -17,9 +17,9 @@ export function queueCommand(): Command {
   const list = clusterCommand("list")
     .description("show the queues that have jobs or are paused, and the number of jobs in each")
     .argument("[prefix]", "default: all keys", argToBytes)
-    .action((start: Uint8Array | undefined, flags: OutputFlags) => {
+    .action((keyPrefix: Uint8Array | undefined, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
-      return withClient(flags, (client) => printQueues(start ?? EMPTY_BYTES, isJson, client));
+      return withClient(flags, (client) => printQueues(keyPrefix ?? EMPTY_BYTES, isJson, client));
     });
   return new Command("queue")
     .description("show, pause and resume work queues, and show and change their jobs")
@@ -45,29 +45,29 @@ function pauseCommand(verb: "pause" | "resume"): Command {
         const queue = queueNamed(name, client);
         warnIfMissing(name, await queue.counts());
         const changed = await queue[verb]({ timeoutMs });
-        const { taken: running } = await queue.counts();
-        const texts = {
+        const { taken: runningJobCount } = await queue.counts();
+        const messagesByVerb = {
           pause: [
-            `The queue ${name} ${changed ? "is paused" : "was paused already"}. Jobs that are still running: ${running}.`,
+            `The queue ${name} ${changed ? "is paused" : "was paused already"}. Jobs that are still running: ${runningJobCount}.`,
             PAUSE_CAVEAT_TEXT,
           ],
           resume: [`The queue ${name} ${changed ? "is resumed" : "was not paused"}.`],
         };
         process.stdout.write(
-          isJson ? jsonLine({ paused: verb === "pause", changed, running }) : textLines(texts[verb]),
+          isJson ? jsonLine({ paused: verb === "pause", changed, running: runningJobCount }) : textLines(messagesByVerb[verb]),
         );
       });
     });
 }
 
-async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
+async function printQueues(keyPrefix: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
   const queues = [];
-  for (const name of await findQueues(prefix(start), client)) {
+  for (const name of await findQueues(prefix(keyPrefix), client)) {
     const { waiting, delayed = 0, taken, dead, paused } = await queueNamed(name, client).counts();
     queues.push({ name, waiting, delayed, taken, dead, paused });
   }
-  const head = ["QUEUE", "WAITING", "OF THESE DELAYED", "TAKEN", "DEAD", "PAUSED"];
+  const columnTitles = ["QUEUE", "WAITING", "OF THESE DELAYED", "TAKEN", "DEAD", "PAUSED"];
   const rows = queues.map((queue) => Object.values({ ...queue, paused: queue.paused === true }).map(String));
   if (isJson) process.stdout.write(jsonLine({ queues }));
-  else process.stdout.write(rows.length === 0 ? textLine("No queue has jobs.") : table(head, rows));
+  else process.stdout.write(rows.length === 0 ? textLine("No queue has jobs.") : table(columnTitles, rows));
 }

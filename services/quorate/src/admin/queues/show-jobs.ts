@@ -30,13 +30,13 @@ export function jobsCommand(): Command {
       const { state, after } = flags;
       const isJson = wantsJson(flags);
       const limit = wholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
-      const problem = cursorProblem(state, after);
-      if (problem !== undefined) throw usageError(`--after ${problem}.`);
+      const invalidCursorReason = cursorProblem(state, after);
+      if (invalidCursorReason !== undefined) throw usageError(`--after ${invalidCursorReason}.`);
       return withClient(flags, async (client) => {
         const queue = queueNamed(name, client);
         const { jobs, next } = await queue.list(state, { after, limit });
         if (jobs.length === 0) warnIfMissing(name, await queue.counts());
-        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jsonOfJob), next }));
+        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jobToJson), next }));
         const noJobsText = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
         process.stdout.write(jobs.length === 0 ? textLine(noJobsText) : jobTable(state, jobs));
         if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellQuote(next)}`));
@@ -55,7 +55,7 @@ export function showCommand(): Command {
         const job = await queueNamed(name, client).get(id);
         if (job === undefined)
           throw new CommandError(`The queue ${name} has no job ${id}. A finished job is deleted.`, 1);
-        process.stdout.write(isJson ? jsonLine(jsonOfJob(job)) : textLines(linesOfJob(job)));
+        process.stdout.write(isJson ? jsonLine(jobToJson(job)) : textLines(formatJobLines(job)));
       });
     });
 }
@@ -75,8 +75,8 @@ export function deadCommand(): Command {
 }
 
 /**
- * Formats jobs as a table. It shows unique ids, because a custom id may belong to several jobs. A unique id
- * ends with the custom id.
+ * Formats jobs as a table. The table shows each job's unique id, because several jobs may share a custom id
+ * (the id that the application chose). A unique id ends with the custom id.
  */
 function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
   const columns: Record<string, (job: FoundJob) => string | number | undefined> = {
@@ -89,11 +89,11 @@ function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
     }),
     PAYLOAD: (job) => truncateText(job.text),
   };
-  const rows = jobs.map((job) => Object.values(columns).map((cellOf) => `${cellOf(job) ?? ""}`));
+  const rows = jobs.map((job) => Object.values(columns).map((getCell) => `${getCell(job) ?? ""}`));
   return table(Object.keys(columns), rows);
 }
 
-function jsonOfJob({
+function jobToJson({
   id,
   uniqueId,
   state,
@@ -109,10 +109,10 @@ function jsonOfJob({
 }
 
 /**
- * Formats one job, a field on each line. The continuation lines of a field are indented, so that a payload
- * can't pose as another field.
+ * Formats one job, with one field on each line. The continuation lines of a field are indented, so that a
+ * multi-line payload can't be mistaken for another field.
  */
-function linesOfJob(job: FoundJob): string[] {
+function formatJobLines(job: FoundJob): string[] {
   const fields = {
     id: job.id,
     "unique id": job.uniqueId === job.id ? undefined : job.uniqueId,
@@ -139,15 +139,15 @@ async function printDeadJobs(
   const queue = queueNamed(name, client);
   warnIfMissing(name, await queue.counts());
   const jobs: DeadJobFields[] = [];
-  const ids = new Set<string>();
+  const seenIds = new Set<string>();
   let hasMore = false;
   for await (const job of queue.dead()) {
     hasMore = jobs.length === limit;
     if (hasMore) break;
-    // A custom id refers to the oldest dead job that has it, so later jobs with that id are shown with their
-    // unique id.
-    jobs.push({ ...deadJobFields(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
-    ids.add(job.id);
+    // Several dead jobs may share an application-chosen id, and commands resolve that id to the oldest job.
+    // So the later jobs are shown with their unique id.
+    jobs.push({ ...deadJobFields(job, isJson), ...(seenIds.has(job.id) && { id: job.uniqueId }) });
+    seenIds.add(job.id);
   }
   if (isJson) return void process.stdout.write(jsonLine({ jobs, more: hasMore }));
   if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${name} has no dead jobs.`));
@@ -168,8 +168,8 @@ function deadJobFields(
   { id, time, attempts, reason, stack, value, text }: DeadJob,
   isJson: boolean,
 ): DeadJobFields {
-  const common = { id, time: time?.toISOString(), attempts };
+  const commonFields = { id, time: time?.toISOString(), attempts };
   return isJson
-    ? { ...common, reason, stack, value: Buffer.from(value).toString("base64") }
-    : { ...common, reason: truncateText(reason ?? ""), payload: truncateText(text) };
+    ? { ...commonFields, reason, stack, value: Buffer.from(value).toString("base64") }
+    : { ...commonFields, reason: truncateText(reason ?? ""), payload: truncateText(text) };
 }

@@ -10,11 +10,11 @@ import { explainIfEtcd } from "../inspect/inspection-flags";
 import { LIMIT_FLAGS, parseLimits, ownerAndLogin, type LimitFlags } from "./quota-flags";
 import { renderQuotas } from "./quota-output";
 
-type Action = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) => Promise<void>;
+type QuotaAction = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) => Promise<void>;
 
 /** `quorate quota set`, `list` and `remove`. */
 export function quotaCommand(): Command {
-  const set = ownerCommand("set", (optionalOwner, flags) => {
+  const setCommand = quotaSubcommand("set", (optionalOwner, flags) => {
     const owner = requireOwner(optionalOwner);
     const limits = parseLimits(owner, flags);
     return printCall(
@@ -25,16 +25,16 @@ export function quotaCommand(): Command {
   }).description("set the quota of a prefix or a user, in place of all limits that it had");
   for (const name of QUOTA_LIMIT_NAMES) {
     const { appliesTo, value, help } = LIMIT_FLAGS[name];
-    set.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
+    setCommand.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
   }
-  set.addHelpText(
+  setCommand.addHelpText(
     "after",
     "\nSizes: KB, MB, GB and TB are powers of 1000. KiB, MiB, GiB and TiB are powers of 1024.",
   );
-  const list = ownerCommand("list", (owner, flags) =>
+  const listCommand = quotaSubcommand("list", (owner, flags) =>
     printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainIfEtcd), renderQuotas),
   ).description("show quotas and their use: all, those within a prefix, or that of a user");
-  const remove = ownerCommand("remove", (optionalOwner, flags) => {
+  const removeCommand = quotaSubcommand("remove", (optionalOwner, flags) => {
     const owner = requireOwner(optionalOwner);
     return printCall(
       flags,
@@ -44,23 +44,23 @@ export function quotaCommand(): Command {
   }).description("remove the quota of a prefix or a user");
   return new Command("quota")
     .description("manage the storage quotas and rate limits of prefixes and users")
-    .addCommand(set)
-    .addCommand(list)
-    .addCommand(remove);
+    .addCommand(setCommand)
+    .addCommand(listCommand)
+    .addCommand(removeCommand);
 }
 
-/** Makes a command that takes a prefix or a user. */
-function ownerCommand(name: string, act: Action): Command {
+/** Builds a subcommand that takes the owner of a quota, which is either a key prefix or a user. */
+function quotaSubcommand(name: string, action: QuotaAction): Command {
   const command = clusterCommand(name).argument("[prefix]", "", argToBytes);
-  const users: string[] = [];
+  const userFlagValues: string[] = [];
   command.options.find(({ long }) => long === "--user")!.description =
     "NAME in place of a prefix: whose quota it is. NAME:PASSWORD, also as a second --user: who logs in (env QUORATE_USER)";
-  command.on("option:user", (user: string) => users.push(user));
+  command.on("option:user", (user: string) => userFlagValues.push(user));
   return command.action((prefix: Uint8Array | undefined) => {
-    const { owner, login } = ownerAndLogin(prefix, users);
-    // Store the login in the command's options, because the advice that is printed after a failure reads them
-    // too.
-    return act(owner, command.setOptionValue("user", login).opts());
+    const { owner, login } = ownerAndLogin(prefix, userFlagValues);
+    // Store the login as the command's `user` option, because the advice that is printed after a failure also
+    // reads that option.
+    return action(owner, command.setOptionValue("user", login).opts());
   });
 }
 

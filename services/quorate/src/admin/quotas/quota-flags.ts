@@ -35,8 +35,8 @@ export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlag>> = {
 const LIMIT_MAX = 2 ** 50;
 
 /**
- * Splits the values of `--user`, which names both the owner of a quota and the user who logs in. Without a
- * prefix, the last value without a password is the owner.
+ * Determines a quota's owner and the login. `--user` serves both purposes, and may be given twice. If no key
+ * prefix is given, the last `--user` value without a password is the owner.
  *
  * @param users All values of `--user`.
  * @throws {CommandError} The prefix is empty.
@@ -67,21 +67,21 @@ export function ownerAndLogin(
  */
 export function parseLimits(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
   const kind = "user" in owner ? "user" : "prefix";
-  const applicable = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].appliesTo.includes(kind));
-  const hint = `A ${kind} has ${applicable.map((name) => `--${name}`).join(", ")}.`;
-  const givenNames = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
-  if (givenNames.length === 0) throw usageError(`A quota needs a limit. ${hint}`);
-  const inapplicable = givenNames.find((name) => !applicable.includes(name));
-  if (inapplicable !== undefined) throw usageError(`--${inapplicable} is no limit of a ${kind}. ${hint}`);
+  const applicableLimits = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].appliesTo.includes(kind));
+  const hint = `A ${kind} has ${applicableLimits.map((name) => `--${name}`).join(", ")}.`;
+  const givenLimits = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
+  if (givenLimits.length === 0) throw usageError(`A quota needs a limit. ${hint}`);
+  const inapplicableLimit = givenLimits.find((name) => !applicableLimits.includes(name));
+  if (inapplicableLimit !== undefined) throw usageError(`--${inapplicableLimit} is no limit of a ${kind}. ${hint}`);
   return Object.fromEntries(
-    givenNames.map((name) => [QUOTA_LIMITS[name], parseLimit(name, flags[QUOTA_LIMITS[name]]!)]),
+    givenLimits.map((name) => [QUOTA_LIMITS[name], parseLimit(name, flags[QUOTA_LIMITS[name]]!)]),
   );
 }
 
 function parseLimit(name: QuotaLimitName, text: string): number {
   const { value, example } = LIMIT_FLAGS[name];
   const amount = (name.endsWith("rate") ? text.replace(/\/s$/, "") : text).replace(/^-/, "");
-  // "1.5" is most likely a size whose unit was forgotten.
+  // Without a unit, accept only whole numbers: "1.5" is most likely a size whose unit was forgotten.
   const wholeAmount = /^\d+$/.test(amount) ? Number(amount) : NaN;
   const hasSizeUnit = value === "size" && !/\d$/.test(amount);
   const limit = hasSizeUnit ? parseByteSize(amount) : wholeAmount;

@@ -28,7 +28,7 @@ export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Ui
         ["QUOTA", "ON", "USED", "LIMIT", "SHARE"],
         quotas.flatMap((quota) =>
           limitRows(quota).map(({ resource, used, limit, share }) => [
-            titleOf(quota),
+            quotaTitle(quota),
             resource,
             used,
             limit,
@@ -45,17 +45,17 @@ function quotaLine(quota: Quota): string {
   const parts = limitRows(quota).map(({ resource, used, limit, share }) =>
     used === "" ? `${resource} ${limit}` : `${resource} ${used} of ${limit} (${share})`,
   );
-  return `${titleOf(quota)}: ${parts.join(", ")}`;
+  return `${quotaTitle(quota)}: ${parts.join(", ")}`;
 }
 
-function titleOf(quota: Quota): string {
+function quotaTitle(quota: Quota): string {
   const { kind, name } = quotaOwnerOf(quota);
   return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
 }
 
 /**
- * Returns a row for each limit of a quota. The usage of rates and watchers is empty, because members don't
- * know it.
+ * Returns a table row for each limit of a quota. For rate limits and watcher limits the usage column is
+ * empty, because members don't track that usage.
  */
 function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit" | "share", string>[] {
   return QUOTA_LIMIT_NAMES.flatMap((resource) => {
@@ -73,9 +73,9 @@ function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit"
 }
 
 function quotaFields({ prefix, user, limits, use }: Quota): Field[] {
-  const prefixedFields = (start: string, amounts: object): Field[] =>
+  const prefixedFields = (namePrefix: string, amounts: object): Field[] =>
     Object.entries(amounts).map(([name, amount]) => [
-      `${start}${name[0]!.toUpperCase()}${name.slice(1)}`,
+      `${namePrefix}${name[0]!.toUpperCase()}${name.slice(1)}`,
       amount as number,
     ]);
   return [

@@ -43,7 +43,8 @@ export async function keepSide(plan: KeepPlan): Promise<void> {
 }
 
 /**
- * Carries out a recovery that makes the chosen copy a new cluster.
+ * Carries out a disaster recovery: the chosen copy of the data (a member's data or a backup) becomes a new
+ * cluster.
  *
  * @param backup Set if the chosen copy is a backup.
  */
@@ -57,13 +58,13 @@ export async function makeNewCluster(
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
   recordFormerVoters(dataDir, clusterId, votersToRegain(plan));
   const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);
-  const expected = restoreIntent
+  const expectedOutcome = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)
     : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
-  // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the
-  // recovery intent, and not the witness.
+  // Delete the witness objects before waiting for the recovery, because the operator may interrupt the wait.
+  // A later run would only resume the stored recovery, and would not delete them.
   printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
-  await finishRecovery(dataDir, expected, wasRunning);
+  await finishRecovery(dataDir, expectedOutcome, wasRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
   const formerDataHint =
     quarantinePath !== undefined && existsSync(quarantinePath)
@@ -75,9 +76,9 @@ export async function makeNewCluster(
   );
 }
 
-function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, intent: RecoveryIntent): ExpectedOutcome {
-  writeInPlaceIntent(nodeDir, intent);
-  return { clusterId: intent.lineage.clusterId, intentTime: recoveryConfirmedAt(intent.lineage) };
+function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, recoveryIntent: RecoveryIntent): ExpectedOutcome {
+  writeInPlaceIntent(nodeDir, recoveryIntent);
+  return { clusterId: recoveryIntent.lineage.clusterId, intentTime: recoveryConfirmedAt(recoveryIntent.lineage) };
 }
 
 function buildRestoreIntent(
@@ -85,39 +86,39 @@ function buildRestoreIntent(
   clusterId: bigint,
   backup: OpenRestorePoint | undefined,
 ): RestoreRecoveryIntent {
-  const { directory, chosen, member, revision } = plan;
+  const { directory, chosen: chosenCopy, member, revision } = plan;
   const { identity } = directory.record;
-  const replaced = replacedCopies(plan).map(({ lineage }) => lineage);
-  const formerIds = [...(identity ? [identity] : []), ...replaced].map((cluster) => hexId(cluster.clusterId));
+  const replacedLineages = replacedCopies(plan).map(({ lineage }) => lineage);
+  const formerClusterIds = [...(identity ? [identity] : []), ...replacedLineages].map((cluster) => hexId(cluster.clusterId));
   return {
     name: member.name,
-    cluster: identity?.cluster ?? chosen.quarantined?.cluster ?? backup!.clusterOf,
+    cluster: identity?.cluster ?? chosenCopy.quarantined?.cluster ?? backup!.clusterOf,
     memberId: hexId(member.id ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(clusterId),
     revision,
     ...recoveredMemberUrls(plan),
     aside: nextFormerName(directory.path),
     isStaged: false,
-    formerIds: [...new Set(formerIds)],
-    marked: replaced.flatMap((lineage) =>
+    formerIds: [...new Set(formerClusterIds)],
+    marked: replacedLineages.flatMap((lineage) =>
       lineage.mark === undefined ? [] : { clusterId: hexId(lineage.clusterId), mark: lineage.mark },
     ),
   };
 }
 
 async function storeRestoreIntent(
-  { directory: { path }, chosen }: NewClusterPlan,
-  intent: RestoreRecoveryIntent,
+  { directory: { path }, chosen: chosenCopy }: NewClusterPlan,
+  recoveryIntent: RestoreRecoveryIntent,
   backup: OpenRestorePoint | undefined,
 ): Promise<ExpectedOutcome> {
   if (backup !== undefined) {
-    using rows = new RowProgress(backup.point);
-    const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-    await stageRecovery(path, intent, { ...backup.state, progress: rows.progress }, source).catch(
+    using rowProgress = new RowProgress(backup.point);
+    const sourceLineage = { ...chosenCopy.lineage, fork: { ...chosenCopy.last, revision: chosenCopy.revision } };
+    await stageRecovery(path, recoveryIntent, { ...backup.state, progress: rowProgress.progress }, sourceLineage).catch(
       failRecovery,
     );
-  } else if (chosen.quarantined === undefined) writeRestoreIntent(path, intent);
+  } else if (chosenCopy.quarantined === undefined) writeRestoreIntent(path, recoveryIntent);
   else
-    await stageRecoveryFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(failRecovery);
-  return { clusterId: parseHexId(intent.clusterId), intentTime: 0 };
+    await stageRecoveryFrom(chosenCopy.quarantined.directory, path, recoveryIntent, chosenCopy.lineage).catch(failRecovery);
+  return { clusterId: parseHexId(recoveryIntent.clusterId), intentTime: 0 };
 }

@@ -27,15 +27,15 @@ export function readDirectory(path: string): RecoveryDirectory {
 }
 
 /**
- * Returns the data directories to examine: those of `--data-dir`, else that of `ETCD_DATA_DIR`, else the
- * default ones that exist.
+ * Returns the data directories to examine. These are the `--data-dir` values if given, or else
+ * `ETCD_DATA_DIR`, or else the default directories that exist.
  */
 export function resolveDataDirectories(dataDirFlags: readonly string[] | undefined): string[] {
-  const variable = process.env["ETCD_DATA_DIR"];
+  const dataDirFromEnv = process.env["ETCD_DATA_DIR"];
   const directories =
     dataDirFlags ??
-    (variable ? [variable] : defaultDirectories().filter((directory) => existsSync(directory)));
-  for (const directory of directories) expectReadable(directory);
+    (dataDirFromEnv ? [dataDirFromEnv] : defaultDirectories().filter((directory) => existsSync(directory)));
+  for (const directory of directories) requireReadable(directory);
   if (directories.length > 0) return [...new Set(directories.map((directory) => resolve(directory)))];
   throw usageError(
     "No member has its data here. Run this as root on the machine of a member, and give its --data-dir. If all disks are lost, use `quorate restore`.",
@@ -43,8 +43,8 @@ export function resolveDataDirectories(dataDirFlags: readonly string[] | undefin
 }
 
 /**
- * If the command runs as root, switches to the user who owns the data directories. Root must read nothing in
- * them, and open no file that they name.
+ * If the command runs as root, switches to the user who owns the data directories. That user controls their
+ * contents, so root must not read files in them, or open paths that those files name.
  */
 export async function becomeOwnerOfAll(
   directories: readonly string[],
@@ -57,11 +57,13 @@ export async function becomeOwnerOfAll(
     );
   await becomeServiceUser(ownerOf(directories[0]!), flags);
   for (const directory of directories)
-    expectReadable(directory, "Its owner must be able to enter the directories above it.");
+    requireReadable(directory, "Its owner must be able to enter the directories above it.");
 }
 
-/** Fails if this user may not read a directory, because it would otherwise look empty. */
-function expectReadable(directory: string, remedy = "Run the command as root, or as its owner."): void {
+/**
+ * Throws if this user may not read a directory. Without this check, an unreadable directory would look empty.
+ */
+function requireReadable(directory: string, remedy = "Run the command as root, or as its owner."): void {
   try {
     accessSync(directory, constants.R_OK | constants.X_OK);
   } catch (error) {
@@ -71,11 +73,11 @@ function expectReadable(directory: string, remedy = "Run the command as root, or
 }
 
 export function witnessFilesOf(directory: string): S3Files | undefined {
-  const installed = readableMember();
-  if (installed?.dataDir === directory) return installed.witnessFiles;
+  const installedMember = readableMember();
+  if (installedMember?.dataDir === directory) return installedMember.witnessFiles;
   try {
     return readSources(directory).witnessFiles;
   } catch {
-    return undefined; // the search for backups has reported it
+    return undefined; // `knownTargets` reads the same file, and has already reported the error
   }
 }

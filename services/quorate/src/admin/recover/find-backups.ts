@@ -33,8 +33,8 @@ export interface FoundBackup extends SurveyResponse {
 }
 
 /**
- * Returns the backups in the store that `--from` names, or else in all known backup targets. A store that the
- * user has named must be readable.
+ * Finds the backups in the store that `--from` names, or else in all known backup targets. An unreadable
+ * `--from` store is an error, whereas an unreadable known target is only reported.
  */
 export async function findBackups(
   directories: readonly string[],
@@ -45,31 +45,32 @@ export async function findBackups(
   const { from } = flags;
   if (from !== undefined) {
     const address = await resolveStoreAddress(from);
-    const sameTarget = targets.find(({ target }) => target === address);
-    const [mostAdvanced] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const keyFile = (sameTarget ?? mostAdvanced)?.encryptionKeyFile;
-    // The store of `--from` must reach the highest revision that any known target has.
-    const lastBackup = mostAdvanced && { ...mostAdvanced, s3Files: sameTarget?.s3Files };
-    const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      findBackupsInTarget({ ...lastBackup, target: from, encryptionKeyFile }, directories, flags, stack);
-    // The store may have a copy of the known backups, or other backups that are not encrypted. So the known
-    // key is tried first, and then no key.
-    const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
-    const reading = hasKey
-      ? read(keyFile).catch((error: unknown) =>
-          needsChoice(error) ? Promise.reject(error as Error) : read(),
+    const matchingKnownTarget = targets.find(({ target }) => target === address);
+    const [targetWithHighestRevision] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const keyFile = (matchingKnownTarget ?? targetWithHighestRevision)?.encryptionKeyFile;
+    // The backups in the `--from` store are expected to reach the highest revision that is recorded for any
+    // known target.
+    const expectedTarget = targetWithHighestRevision && { ...targetWithHighestRevision, s3Files: matchingKnownTarget?.s3Files };
+    const readBackups = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
+      findBackupsInTarget({ ...expectedTarget, target: from, encryptionKeyFile }, directories, flags, stack);
+    // The store may hold a copy of the known, encrypted backups, or other backups that are not encrypted. So
+    // try the known encryption key first, and then no key.
+    const triesKnownKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
+    const pendingBackups = triesKnownKey
+      ? readBackups(keyFile).catch((error: unknown) =>
+          needsHistoryChoice(error) ? Promise.reject(error as Error) : readBackups(),
         )
-      : read();
-    return await reading.catch((error: unknown) => {
-      if (needsChoice(error)) throw error;
+      : readBackups();
+    return await pendingBackups.catch((error: unknown) => {
+      if (needsHistoryChoice(error)) throw error;
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
   }
   const results: FoundBackup[] = gaps.map((gap) => ({ gap }));
   for (const target of targets) {
     const backups = await findBackupsInTarget(target, directories, flags, stack).catch((error: unknown) => {
-      if (needsChoice(error)) throw error;
-      return [unreadableTargetGap(target, error)];
+      if (needsHistoryChoice(error)) throw error;
+      return [describeUnreadableTarget(target, error)];
     });
     pushAll(results, backups);
   }
@@ -78,26 +79,29 @@ export async function findBackups(
     : [{ gap: { name: BACKUP, why: "no backups are known; give the store with --from" } }];
 }
 
-/** Returns true if the user must choose a history. Such an error lists the command for each history. */
-function needsChoice(error: unknown): boolean {
+/**
+ * Returns true if the store has backups of several clusters, and the user must choose with `--history`. Such
+ * an error lists the command for each choice.
+ */
+function needsHistoryChoice(error: unknown): boolean {
   return error instanceof CommandError && error.cause instanceof HistoryChoiceError;
 }
 
-function unreadableTargetGap({ target, revision }: KnownTarget, error: unknown): FoundBackup {
+function describeUnreadableTarget({ target, revision }: KnownTarget, error: unknown): FoundBackup {
   const shownTarget = hideQuotedCredentials(target);
-  const why = `${shownTarget}: ${messageOf(error).replace(/\.$/, "")}`;
+  const reason = `${shownTarget}: ${messageOf(error).replace(/\.$/, "")}`;
   const isEmpty = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
-  if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why } };
-  const reachText = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
-  const need =
-    `The backups in ${shownTarget}${reachText} can't be read, and may have more. ` +
+  if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why: reason } };
+  const revisionText = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
+  const howToRead =
+    `The backups in ${shownTarget}${revisionText} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
-  return { gap: { name: BACKUP, why, howToRead: need } };
+  return { gap: { name: BACKUP, why: reason, howToRead } };
 }
 
 /**
- * Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so
- * the newest backup of the data directories' own cluster is returned too.
+ * Returns the newest backup in a backup target. That backup may be from a clone of the cluster that uses the
+ * same store. In that case, the newest backup of the cluster in the local data directories is returned too.
  */
 async function findBackupsInTarget(
   target: KnownTarget,
@@ -121,36 +125,36 @@ async function findBackupsInTarget(
     ...(backup && { backup }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
-  const gaps: FoundBackup[] = [];
-  const newest = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
-    const refusal = error instanceof CommandError ? error.cause : undefined;
-    const fallback = refusal instanceof PointUnavailableError ? refusal.alternatives.at(-1) : undefined;
+  const unreadableBackups: FoundBackup[] = [];
+  const newestBackup = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
+    const plannerError = error instanceof CommandError ? error.cause : undefined;
+    const fallback = plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
     if (fallback === undefined || backup !== undefined) throw error;
-    const { message: why, doubt } = refusal as PointUnavailableError;
-    const need =
-      `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
+    const { message: reason, doubt } = plannerError as PointUnavailableError;
+    const howToRead =
+      `${reason}. Give complete backups with --from, or their key with --encryption-key-file. ` +
       `To take revision ${fallback.point.revision} of these, run \`${withPointFlags(fallback)}\`.`;
-    gaps.push({
-      gap: { name: `newer-${BACKUP}`, why, howToRead: need, highestRevision: doubt?.highestRevision },
+    unreadableBackups.push({
+      gap: { name: `newer-${BACKUP}`, why: reason, howToRead, highestRevision: doubt?.highestRevision },
     });
     return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
   });
-  const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
-  if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
+  const ownHistory = localCluster && historyOfCluster(newestBackup.point.histories, localCluster);
+  if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history) return [newestBackup, ...unreadableBackups];
   const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
-  if (ownBackup === undefined) return [newest, ...gaps];
+  if (ownBackup === undefined) return [newestBackup, ...unreadableBackups];
   const name = `older-${BACKUP}`;
-  const older = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch(
+  const olderBackup = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch(
     (error: unknown) => ({
       gap: { name, why: messageOf(error) },
     }),
   );
-  return [newest, older, ...gaps];
+  return [newestBackup, olderBackup, ...unreadableBackups];
 }
 
 /**
- * Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may
- * lack the cluster's name.
+ * Reads the identity of the cluster whose data are in a directory. The directory of a standalone raft-node
+ * may not record the cluster's name.
  */
 function readClusterIdentity(
   directory: string,
@@ -162,16 +166,17 @@ function readClusterIdentity(
 }
 
 /**
- * Chooses the backup history that the recovery compares with the data on disk: normally the newest. If
- * several clusters ran at the same time, it is that of the directories' own cluster, or of its successor.
+ * Chooses which cluster's backups the recovery compares with the data on disk. Normally this is the newest
+ * backup history. If several clusters wrote backups at the same time, it is the history of the cluster on
+ * disk, or of the cluster that replaced that one.
  */
 function chooseHistory(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
-  const newest = histories.at(-1);
+  const newestHistory = histories.at(-1);
   const ownHistory = cluster && historyOfCluster(histories, cluster);
-  if (cluster === undefined || newest?.concurrentHistories.length === 0) return cluster && newest;
+  if (cluster === undefined || newestHistory?.concurrentHistories.length === 0) return cluster && newestHistory;
   return ownHistory?.isReplaced === true
     ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory))
     : ownHistory;
@@ -183,26 +188,27 @@ async function openBackup(
   stack: AsyncDisposableStack,
   cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const point = stack.use(await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)));
-  const manifest = point.point.chain.at(-1)!;
-  const { revision, index, createdAt: madeAt } = point.point;
-  // A merged backup records only the term of its last segment.
+  const restorePoint = stack.use(await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)));
+  const manifest = restorePoint.point.chain.at(-1)!;
+  const { revision, index, createdAt } = restorePoint.point;
+  // A backup that was merged from continuous-backup segments records only the Raft term at its end. For an
+  // earlier restore point, read the term from the data.
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm
-      : await readBackupTerm(readLastOfChain(point.repository, point.point));
-  const row = await readBackupMembership(readLastOfChain(point.repository, point.point));
-  const members = row?.members.map((member) =>
-    withDisplayName({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
+      : await readBackupTerm(readLastOfChain(restorePoint.repository, restorePoint.point));
+  const membershipRow = await readBackupMembership(readLastOfChain(restorePoint.repository, restorePoint.point));
+  const members = membershipRow?.members.map((member) =>
+    withDisplayName({ ...member, id: parseHexId(member.id), role: roleIn(membershipRow, member.id) }),
   );
   const copy = {
     name,
-    where: `${listedIdOf(point.point)} in ${choice.from}`,
+    where: `${listedIdOf(restorePoint.point)} in ${choice.from}`,
     lineage: manifest.lineage ?? { clusterId: manifest.clusterId, ancestors: [] },
     revision,
     last: { term, index },
     committed: { index, revision },
-    backupCreatedAt: madeAt,
+    backupCreatedAt: createdAt,
   };
-  return { copy, members: members ?? [], point };
+  return { copy, members: members ?? [], point: restorePoint };
 }

@@ -13,13 +13,13 @@ import { CommandError } from "../../terminal/command-error";
 import { logLockHolder } from "./survey";
 
 const STOP_TIMEOUT_MS = 60_000;
-/** The time within which a restarting member has opened its log again. */
+/** How long a restarting member may take to open its Raft log again. */
 const RESTART_TIMEOUT_MS = 10_000;
 const POLL_MS = 200;
 
 /**
- * What a recovery intent must result in: the cluster's id and, for an in-place recovery, the time at which
- * the intent was made.
+ * The result that a stored recovery intent (the on-disk record of a confirmed recovery) must produce. The
+ * result has the new cluster's id and, for an in-place recovery, the time at which the operator confirmed it.
  */
 export interface ExpectedOutcome {
   readonly clusterId: bigint;
@@ -31,26 +31,27 @@ export function hasPendingRecovery({ directory, nodeDir }: DataDirectoryHandle):
 }
 
 /**
- * Carries out the recovery intent that is stored in a data directory. A running member sees the intent too,
- * and restarts. It then does the recovery itself, because it would exit if it found its log locked by this
- * command. The command does the recovery only if the member doesn't come back.
+ * Carries out the recovery that is recorded in a data directory as a recovery intent. A running member also
+ * sees that record, restarts, and does the recovery itself. This command leaves the work to the member, which
+ * would exit if it found its log locked by the command. The command does the recovery only if the member
+ * doesn't come back.
  */
 export async function finishRecovery(
   dataDir: DataDirectoryHandle,
-  expected = readExpectedOutcome(dataDir),
+  expectedOutcome = readExpectedOutcome(dataDir),
   wasRunning = logLockHolder(dataDir.directory) !== undefined,
 ): Promise<void> {
   const { directory, nodeDir } = dataDir;
-  let obstacle = "Its log says why";
-  let downMs = wasRunning ? 0 : Infinity;
+  let failureHint = "Its log says why";
+  let memberDownMs = wasRunning ? 0 : Infinity;
   for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_MS)) {
-    downMs = logLockHolder(directory) === undefined ? downMs + POLL_MS : 0;
+    memberDownMs = logLockHolder(directory) === undefined ? memberDownMs + POLL_MS : 0;
     let outcome;
     if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(failRecovery);
-    else if (downMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
+    else if (memberDownMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
     else outcome = await recoverInPlace(dataDir).catch(failRecovery);
     if (typeof outcome === "object" && outcome.obstacle !== undefined)
-      obstacle = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
+      failureHint = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
     if (waitedMs < STOP_TIMEOUT_MS) continue;
     if (outcome === "running") removeRestoreIntent(directory);
@@ -59,21 +60,21 @@ export async function finishRecovery(
       `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
   }
-  const { clusterId, intentTime } = expected;
+  const { clusterId, intentTime } = expectedOutcome;
   if (
     readAnchor(nodeDir)?.clusterId !== clusterId ||
     recoveryConfirmedAt(lineageOf(dataDir.read(), clusterId)) < intentTime
   )
     throw new CommandError(
-      `The member in ${directory} could not be recovered, and its data are as they were. ${obstacle}.`,
+      `The member in ${directory} could not be recovered, and its data are as they were. ${failureHint}.`,
     );
   // Wait until the recovered member runs again. The operator starts the former members next, and they join
   // the new cluster only if it is running by then.
-  const willRestart = wasRunning && downMs < RESTART_TIMEOUT_MS;
+  const willRestart = wasRunning && memberDownMs < RESTART_TIMEOUT_MS;
   for (
-    let ms = 0;
-    willRestart && logLockHolder(directory) === undefined && ms < STOP_TIMEOUT_MS;
-    ms += POLL_MS
+    let waitedMs = 0;
+    willRestart && logLockHolder(directory) === undefined && waitedMs < STOP_TIMEOUT_MS;
+    waitedMs += POLL_MS
   )
     await pause(POLL_MS);
 }

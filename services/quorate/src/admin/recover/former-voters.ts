@@ -4,16 +4,17 @@ import { CommandError } from "../../terminal/command-error";
 
 /** Records the number of voters that the recovered cluster should get back. */
 export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
-  // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still
-  // report them as missing.
-  const earlier = expectedVoterCount(dataDir);
+  // The cluster from an earlier recovery may still be missing voters. Keep the record valid for that
+  // cluster's id too, so that the missing voters are still reported if this recovery fails.
+  const earlierVoterCount = expectedVoterCount(dataDir);
   const clusterIds =
-    earlier === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
-  writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlier ?? 0));
+    earlierVoterCount === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
+  writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlierVoterCount ?? 0));
 }
 
 /**
- * `quorate recover --voters`: changes the number of voters that a recovered member waits for.
+ * `quorate recover --voters`: changes how many voters a recovered cluster must regain before it counts as
+ * complete.
  *
  * @returns The text to print.
  */
@@ -27,10 +28,10 @@ export function setExpectedVoters(
     throw new CommandError(
       "No member here waits for voters, so nothing was changed. Give --voters after a recovery, at the member that `quorate doctor` names.",
     );
-  const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
-  if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
+  const changeText = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
+  if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${changeText}.`;
   writeExpectedVoters(dataDir.directory, [readAnchor(dataDir.nodeDir)!.clusterId], voters);
-  return `The cluster now counts as whole with ${change}.`;
+  return `The cluster now counts as whole with ${changeText}.`;
 }
 
 function expectedVoterCount({ directory, nodeDir }: DataDirectoryHandle): number | undefined {

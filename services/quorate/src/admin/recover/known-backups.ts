@@ -8,47 +8,48 @@ import { BrokerConnection } from "../backup/broker-connection";
 import { accessOfAgent } from "../backup/find-target";
 import { resolveStoreAddress } from "../../connection/s3-settings";
 
-/** A store that has backups of the cluster, or should have. */
+/** A directory or bucket that has, or should have, backups of the cluster. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
 
 /**
- * Returns every known backup target: those that the members in these directories have recorded, that of their
- * agent, and that in this machine's settings.
+ * Returns every known backup target. The targets come from three sources: the records in these data
+ * directories, the running backup agent, and this machine's settings.
  */
 export async function knownTargets(
   directories: readonly string[],
 ): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly SurveyGap[] }> {
   const gaps: SurveyGap[] = [];
-  const remembered = directories.flatMap((directory) => {
+  const recordedTargets = directories.flatMap((directory) => {
     try {
       return readSources(directory).backups;
     } catch (error) {
-      const why = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
-      gaps.push({ name: BACKUP, why, howToRead: "Say with --from where the backups are." });
+      const reason = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
+      gaps.push({ name: BACKUP, why: reason, howToRead: "Say with --from where the backups are." });
       return [];
     }
   });
   const member = readableMember();
-  const backups = member && directories.includes(member.dataDir) ? member.backups : undefined;
-  const installed = backups && {
-    ...backups,
-    target: await resolveStoreAddress(backups.target, backups.s3Files),
+  const installedBackupSettings = member && directories.includes(member.dataDir) ? member.backups : undefined;
+  const installedTarget = installedBackupSettings && {
+    ...installedBackupSettings,
+    target: await resolveStoreAddress(installedBackupSettings.target, installedBackupSettings.s3Files),
   };
-  // The agent is queried too, because a member that has only just connected to it has recorded nothing yet.
-  const agentsTarget = await agentTarget(directories, installed);
-  // A directory that no agent has made yet has no backups.
-  const isUsed =
-    installed !== undefined && (installed.target.startsWith("s3://") || existsSync(installed.target));
-  const all: KnownTarget[] = [
-    ...remembered,
-    ...(agentsTarget ? [agentsTarget] : []),
-    ...(isUsed && !agentsTarget ? [installed] : []),
+  // The backup agent is queried too, because a member that has only just connected to the agent hasn't
+  // recorded the agent's target yet.
+  const targetFromAgent = await fetchAgentTarget(directories, installedTarget);
+  // Skip a configured backup directory that doesn't exist: no agent has written backups there yet.
+  const isInstalledTargetInUse =
+    installedTarget !== undefined && (installedTarget.target.startsWith("s3://") || existsSync(installedTarget.target));
+  const allTargets: KnownTarget[] = [
+    ...recordedTargets,
+    ...(targetFromAgent ? [targetFromAgent] : []),
+    ...(isInstalledTargetInUse && !targetFromAgent ? [installedTarget] : []),
   ];
-  const targets = [...Map.groupBy(all, ({ target }) => target).values()].map((duplicates) => {
-    const [mostAdvanced] = duplicates.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+  const targets = [...Map.groupBy(allTargets, ({ target }) => target).values()].map((duplicates) => {
+    const [targetWithHighestRevision] = duplicates.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const keyFiles = duplicates.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
     return {
-      ...mostAdvanced!,
+      ...targetWithHighestRevision!,
       encryptionKeyFile: keyFiles.find((path) => existsSync(path)) ?? keyFiles[0],
       s3Files: duplicates.find(({ s3Files }) => s3Files !== undefined)?.s3Files,
     };
@@ -56,16 +57,16 @@ export async function knownTargets(
   return { targets, gaps };
 }
 
-async function agentTarget(
+async function fetchAgentTarget(
   directories: readonly string[],
-  installed: BackupAccess | undefined,
+  installedTarget: BackupAccess | undefined,
 ): Promise<KnownTarget | undefined> {
   for (const login of directories.flatMap((directory) => memberLogin(directory, "admin", "inner") ?? [])) {
-    await using agents = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
-    const status = await agents?.status().catch(() => undefined);
+    await using brokerConnection = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
+    const status = await brokerConnection?.status().catch(() => undefined);
     if (status !== undefined)
       return {
-        ...accessOfAgent(status, installed),
+        ...accessOfAgent(status, installedTarget),
         agent: status.active.name,
         revision: status.last?.revision,
       };

@@ -19,56 +19,57 @@ export const NEXT_STEPS =
   "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.";
 
 export function planLines(plan: RecoveryPlan): string[] {
-  return plan.kind === "keep-side" ? keepLines(plan) : newClusterLines(plan);
+  return plan.kind === "keep-side" ? keepSideLines(plan) : newClusterLines(plan);
 }
 
 function newClusterLines(plan: NewClusterPlan): string[] {
-  const { directory, chosen, member, survey, otherSide, isInPlace, finding, clone } = plan;
+  const { directory, chosen: chosenCopy, member, survey, otherSide, isInPlace, finding: witnessFinding, clone } = plan;
   const hasStandbys = survey.members.some(isStandby);
-  const deletesWitness = finding !== undefined && clone === undefined;
+  const deletesWitness = witnessFinding !== undefined && clone === undefined;
   return [
     clone?.isOriginalAlive === true &&
       "Warning: a voter has just written to the witness. So the cluster of these data lives.",
-    `The ${chosen.backupCreatedAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
+    `The ${chosenCopy.backupCreatedAt === undefined ? "copy of " : ""}${chosenCopy.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
     `It goes on at revision ${plan.revision}. ${RECOVERY_EFFECTS_TEXT}`,
     `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
     otherSide !== undefined &&
-      otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosen.lineage, survey.copies)),
+      otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosenCopy.lineage, survey.copies)),
     ...lossLines(plan.losses),
     hasStandbys &&
       !isInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
-    ...witnessLines(finding, chosen),
+    ...witnessLines(witnessFinding, chosenCopy),
     clone !== undefined &&
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
   ].filter((line) => line !== false);
 }
 
-function keepLines({ directory, lineage, otherSide }: KeepPlan): string[] {
-  const { fork, replacedAt } =
+function keepSideLines({ directory, lineage, otherSide }: KeepPlan): string[] {
+  const { fork: forkPoint, replacedAt } =
     lineage.ancestors.find(({ clusterId }) => clusterId === otherSide.clusterId) ?? {};
   return [
     `This side stays the cluster, with its revisions and leases. The member in ${directory.path} starts again.`,
     otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, lineage)),
     replacedAt !== undefined &&
       `Those until ${timeText(replacedAt)} were given up already, if there were any.`,
-    fork === undefined &&
+    forkPoint === undefined &&
       "Warning: the other side's revisions may be higher than these. Restart the clients that have used it.",
   ].filter((line) => line !== false);
 }
 
-function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
+function otherSideLossText({ clusterId }: Ancestor, revisionsText: string): string {
   return (
-    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisions}, and any that it takes within the next ` +
+    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisionsText}, and any that it takes within the next ` +
     `${KEEP_GRACE_MS / 1000} s. Its members quarantine them, and join this side.`
   );
 }
 
 /**
- * Names the revisions that only the other side has: those after the fork if it is the older cluster, and else
- * all since its recovery.
+ * Describes the revisions that only the other side of a split brain has. If the other side is the older
+ * cluster, these are the revisions after the two sides diverged. Otherwise they are all revisions since the
+ * recovery that created the other side.
  */
 function revisionsOfOtherSide(
   otherSide: Ancestor,
@@ -78,15 +79,15 @@ function revisionsOfOtherSide(
   const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
     clusterId === otherSide.clusterId;
   const otherSideCopies = copies.filter(({ lineage }) => isOtherSide(lineage));
-  const after =
+  const divergedAfterRevision =
     ownLineage.ancestors.find(isOtherSide)?.fork?.revision ??
     otherSide.nextRevision ??
     otherSideCopies[0]?.lineage.ancestors[0]?.nextRevision;
-  const last =
+  const upperBoundText =
     otherSideCopies.length === 0
       ? ""
       : `, up to revision ${maxOf(otherSideCopies.map(({ revision }) => revision))} at least`;
-  return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
+  return `${divergedAfterRevision === undefined ? "since the two parted" : `after revision ${divergedAfterRevision}`}${upperBoundText}`;
 }
 
 export function printLines(...lines: readonly string[]): void {

@@ -37,16 +37,16 @@ interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly dryRun?: boolean;
 }
 
-const PROMPTS = {
+const CONFIRMATION_PROMPTS = {
   "keep-side": "Keep this side? Type yes: ",
   "new-cluster": "Recover the cluster? Type yes: ",
 };
-/** Members notice within two election timeouts that their leader has lost its majority. */
-const LEADER_LOSS_MS = 3000;
+/** How long members take to notice that their leader has lost its majority: up to two election timeouts. */
+const LEADER_LOSS_DETECTION_MS = 3000;
 
 /**
- * Builds `quorate recover`, which rebuilds the cluster from the most up-to-date copy after a permanent quorum
- * loss.
+ * Builds `quorate recover`, which rebuilds the cluster from the most up-to-date replica or backup after a
+ * permanent quorum loss.
  */
 export function recoverCommand(): Command {
   return new Command("recover")
@@ -120,13 +120,13 @@ async function recover(flags: RecoverFlags): Promise<void> {
 }
 
 /**
- * Drives the pure `planRecovery`: gathers the inputs that it requests, prints, prompts, and carries out the
- * recovery intent.
+ * Does the I/O for the pure function `planRecovery`: gathers the inputs that the function requests, prints
+ * the plan, asks for confirmation, and carries out the recovery.
  */
 class RecoveryRunner {
   readonly #alreadyPrinted = new Set<object>();
   #backups: FoundBackup[] | undefined;
-  #hasWitnessFiles = false;
+  #hasLoadedWitnessCredentials = false;
 
   constructor(
     private readonly directories: readonly string[],
@@ -145,54 +145,54 @@ class RecoveryRunner {
           ? undefined
           : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
-    const revisionAfter = (newest: number): number => revisionAfterFailover(newest, Date.now());
-    let gathered: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
+    const revisionAfterRecovery = (newestRevision: number): number => revisionAfterFailover(newestRevision, Date.now());
+    let gatheredInput: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
-        ...gathered,
+        ...gatheredInput,
         options,
-        revisionAfter,
+        revisionAfter: revisionAfterRecovery,
         directories: directories.map(readDirectory),
       });
-      this.#show(step);
+      this.#printSurveyAndPlan(step);
       if (step.kind === "ask")
-        gathered = { ...gathered, responses: { ...gathered.responses, ...(await this.#gather(step.query)) } };
+        gatheredInput = { ...gatheredInput, responses: { ...gatheredInput.responses, ...(await this.#gatherResponses(step.query)) } };
       else if (step.kind === "confirm") {
-        if (flags.yes !== true) await confirm(PROMPTS[step.plan.kind]);
-        gathered = { responses: {}, confirmedPlan: step.plan };
+        if (flags.yes !== true) await confirm(CONFIRMATION_PROMPTS[step.plan.kind]);
+        gatheredInput = { responses: {}, confirmedPlan: step.plan };
       } else return await this.#runFinalStep(step);
     }
   }
 
-  #show({ survey, plan }: RecoveryStep): void {
+  #printSurveyAndPlan({ survey, plan }: RecoveryStep): void {
     if (survey !== undefined && !this.#alreadyPrinted.has(survey)) printLines(...surveyLines(survey));
     if (plan !== undefined && !this.#alreadyPrinted.has(plan)) printLines(...planLines(plan));
     for (const printed of [survey, plan]) if (printed !== undefined) this.#alreadyPrinted.add(printed);
   }
 
-  async #gather(question: RecoveryQuery): Promise<RecoveryResponses> {
-    switch (question.about) {
+  async #gatherResponses(query: RecoveryQuery): Promise<RecoveryResponses> {
+    switch (query.about) {
       case "survey":
-        return { survey: await this.#survey() };
+        return { survey: await this.#surveyDataCopies() };
       case "laterSurvey":
-        await pause(LEADER_LOSS_MS);
-        return { laterSurvey: await this.#survey() };
+        await pause(LEADER_LOSS_DETECTION_MS);
+        return { laterSurvey: await this.#surveyDataCopies() };
       case "witness":
-        if (!this.#hasWitnessFiles) this.stack.use(await useS3Files(witnessFilesOf(question.directory.path)));
-        this.#hasWitnessFiles = true;
-        return { witness: await readWitness(question.survey) };
+        if (!this.#hasLoadedWitnessCredentials) this.stack.use(await useS3Files(witnessFilesOf(query.directory.path)));
+        this.#hasLoadedWitnessCredentials = true;
+        return { witness: await readWitness(query.survey) };
       case "laterWitness":
         printLines(
           `Watching the witness for ${WITNESS_WATCH_MS / 1000} s, to make sure that the other voters don't run.`,
         );
-        return { laterWitness: await awaitNextNote(question.before, question.survey) };
+        return { laterWitness: await awaitNextNote(query.before, query.survey) };
     }
   }
 
-  async #survey(): Promise<Survey> {
-    const { dataDir: _, keep = false, ...connection } = this.flags;
+  async #surveyDataCopies(): Promise<Survey> {
+    const { dataDir: _, keep = false, ...connectionFlags } = this.flags;
     this.#backups ??= await findBackups(this.directories, this.flags, this.stack);
-    return await survey(this.directories, this.#backups, connection, keep);
+    return await survey(this.directories, this.#backups, connectionFlags, keep);
   }
 
   async #runFinalStep(step: Exclude<RecoveryStep, { readonly kind: "ask" | "confirm" }>): Promise<void> {

@@ -4,20 +4,20 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 
 const OTHER_SIDE_HINT = "To keep the other side, run --keep on one of its machines.";
-const RUN_AGAIN = "Nothing was changed. Run the command again.";
+const RUN_AGAIN_TEXT = "Nothing was changed. Run the command again.";
 
 /**
  * Returns the error that says why `quorate recover` changes nothing, and what to do next.
  *
- * @param keep True with `--keep`.
+ * @param hasKeepFlag True if `--keep` was given.
  */
-export function refusalError(refusal: RecoveryRefusal, keep: boolean): CommandError {
-  const isUsage = refusal.kind === "use-on-serving-side" || refusal.kind === "unknown-member";
-  const text = refusalText(refusal, keep);
-  return isUsage ? usageError(text) : new CommandError(text);
+export function refusalError(refusal: RecoveryRefusal, hasKeepFlag: boolean): CommandError {
+  const isUsageError = refusal.kind === "use-on-serving-side" || refusal.kind === "unknown-member";
+  const text = refusalText(refusal, hasKeepFlag);
+  return isUsageError ? usageError(text) : new CommandError(text);
 }
 
-function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
+function refusalText(refusal: RecoveryRefusal, hasKeepFlag: boolean): string {
   switch (refusal.kind) {
     case "split-brain":
       return "This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.";
@@ -31,14 +31,14 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
         "recovered already, start the other members: they join it."
       );
     case "cluster-lives":
-      return clusterLivesText(refusal.sign, keep);
+      return clusterStillAliveText(refusal.sign, hasKeepFlag);
     case "no-copy":
       return (
         "There is no copy. Give the --data-dir of a member that has run, or the backups with --from. " +
         "A data directory of etcd needs --force-new-cluster: see docs/tasks/recovery.md."
       );
     case "no-such-copy":
-      return `There is no copy of "${refusal.name}"${keep ? ` at this side. ${OTHER_SIDE_HINT}` : "."}`;
+      return `There is no copy of "${refusal.name}"${hasKeepFlag ? ` at this side. ${OTHER_SIDE_HINT}` : "."}`;
     case "copy-elsewhere":
       return `The copy of ${refusal.member} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`;
     case "no-newest-cluster":
@@ -68,35 +68,35 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
       return refusal.isAlive
         ? `The cluster lives (${refusal.member} has just written to the witness), so nothing was changed. A recovery would cause a split brain. ` +
             `Repair the network between the members, or stop ${refusal.member} first.`
-        : `The witness has news of ${refusal.member}. ${RUN_AGAIN}`;
+        : `The witness has news of ${refusal.member}. ${RUN_AGAIN_TEXT}`;
     case "fuller-copy":
-      return `A fuller copy has appeared meanwhile. ${RUN_AGAIN}`;
+      return `A fuller copy has appeared meanwhile. ${RUN_AGAIN_TEXT}`;
     case "witness-claimed":
-      return `The other half has claimed the witness meanwhile. ${RUN_AGAIN}`;
+      return `The other half has claimed the witness meanwhile. ${RUN_AGAIN_TEXT}`;
     case "directory-changed":
-      return `Another recovery or a split brain has reached the member in ${refusal.path} meanwhile. ${RUN_AGAIN}`;
+      return `Another recovery or a split brain has reached the member in ${refusal.path} meanwhile. ${RUN_AGAIN_TEXT}`;
   }
 }
 
-function clusterLivesText(sign: SignOfLife, keep: boolean): string {
-  const reason = signOfLifeText(sign);
-  if (keep)
+function clusterStillAliveText(signOfLife: SignOfLife, hasKeepFlag: boolean): string {
+  const reason = signOfLifeText(signOfLife);
+  if (hasKeepFlag)
     return (
       `This cluster lives (${reason}), and knows of no split brain, so nothing was changed. A failover that nobody has used is cancelled ` +
       "by itself once this cluster has taken a write."
     );
   return (
     `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.` +
-    (sign.kind === "leader"
+    (signOfLife.kind === "leader"
       ? ""
       : " This member's list may be out of date: if no leader appears, run the command on another member.")
   );
 }
 
 /**
- * Returns the refusal for when something can't be read. That may have more data than the chosen copy, so the
- * operator must choose the copy explicitly with `--use`.
+ * Returns the error text for the case that a replica, a backup or the witness can't be read. The unreadable
+ * source may have newer data than the chosen copy, so the operator must confirm the choice with `--use`.
  */
-function explicitChoiceText(remedy: string, chosen: string): string {
-  return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosen)}.`;
+function explicitChoiceText(remedy: string, chosenCopyName: string): string {
+  return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosenCopyName)}.`;
 }

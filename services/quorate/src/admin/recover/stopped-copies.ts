@@ -36,23 +36,23 @@ export async function readStoppedCopy(
 }
 
 /**
- * Reads the quarantined data in a data directory. They are all that is left if the data that replace them are
- * lost too early.
+ * Reads the quarantined data in a data directory. Quarantined data may be the only copy left, if the data
+ * that replaced them were lost soon afterwards.
  */
-export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
+export async function readQuarantined(dataDir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
-    dataDirectoryHandle(dir).nodeDir,
-    ...formerNodeDirectories(dir),
-    ...replacedNodeDirectories(dir),
+    dataDirectoryHandle(dataDir).nodeDir,
+    ...formerNodeDirectories(dataDir),
+    ...replacedNodeDirectories(dataDir),
   ];
   const results: SurveyResponse[] = [];
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(listQuarantined)]) {
-    const relativePath = relative(dir, directory).replace(/\/member$/, "");
+    const relativePath = relative(dataDir, directory).replace(/\/member$/, "");
     try {
       if (!hasActiveLog(directory)) continue;
       const { copy, cluster, memberId, ...details } = await readStoppedCopy(
         directory,
-        dir,
+        dataDir,
         readRecord(directory),
       );
       const name = `${copy.name}/${relativePath}`;
@@ -63,7 +63,7 @@ export async function readQuarantined(dir: string): Promise<SurveyResponse[]> {
       });
     } catch (error) {
       results.push({
-        gap: { name: `${basename(dir)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },
+        gap: { name: `${basename(dataDir)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },
       });
     }
   }

@@ -31,14 +31,15 @@ import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
 /**
- * How long a running member may take for a survey. It polls for the request between its other checks, and
- * then waits for the members that are down.
+ * How long a running member may take to report the status of all members. The member notices the request only
+ * when it polls between other checks, and then waits for the members that are down.
  */
 const SURVEY_TIMEOUT_MS = 8000;
 
 /**
- * Finds all copies of the cluster's data. It reads the local directories, queries the members that their
- * brokers reach, and then all other members at their addresses. Nothing is changed.
+ * Finds all copies of the cluster's data, and changes nothing. First reads the local data directories. Then
+ * queries the members that are reachable through the local members' brokers. Finally queries all remaining
+ * members at their own addresses.
  *
  * @param ignoresOthers See {@link buildSurvey}.
  */
@@ -48,51 +49,52 @@ export async function survey(
   flags: ConnectionFlags,
   ignoresOthers: boolean,
 ): Promise<Survey> {
-  const inUse: SurveyResponse[] = [];
-  const empty: SurveyGap[] = [];
+  const activeCopies: SurveyResponse[] = [];
+  const emptyDirectories: SurveyGap[] = [];
   for (const directory of directories) {
     const results = await surveyDirectory(directory, flags);
-    pushAll(inUse, results);
+    pushAll(activeCopies, results);
     if (results.length === 0)
-      empty.push({
+      emptyDirectories.push({
         name: directory,
         why: existsSync(directory) ? "no member has data in use there" : "it doesn't exist",
       });
   }
-  const quarantined: SurveyResponse[] = [];
-  for (const directory of directories) pushAll(quarantined, await readQuarantined(directory));
-  const localCopy = inUse.find(({ members }) => members?.length)?.copy;
-  // With shared brokers, no member listens at a peer URL. Those brokers have been queried already.
+  const quarantinedCopies: SurveyResponse[] = [];
+  for (const directory of directories) pushAll(quarantinedCopies, await readQuarantined(directory));
+  const localCopy = activeCopies.find(({ members }) => members?.length)?.copy;
+  // If the cluster uses external brokers, no member listens at a peer URL, so there is no address to query.
+  // Those brokers have been queried already.
   const usesSharedBrokers =
     localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
   const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
     usesSharedBrokers
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
       : ((await queryRetiredCopy(member, directories)) ?? (await queryAtAddresses(member, flags)));
-  const responses = { inUse, backups, quarantined };
-  pushAll(inUse, await Promise.all(membersToQuery(responses).map(queryMember)));
-  const joined = buildSurvey(responses, ignoresOthers);
-  return { ...joined, gaps: [...joined.gaps, ...empty] };
+  const responses = { inUse: activeCopies, backups, quarantined: quarantinedCopies };
+  pushAll(activeCopies, await Promise.all(membersToQuery(responses).map(queryMember)));
+  const combinedSurvey = buildSurvey(responses, ignoresOthers);
+  return { ...combinedSurvey, gaps: [...combinedSurvey.gaps, ...emptyDirectories] };
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
-  const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
-  const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
+  const nameColumnWidth = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
+  const formatLine = (name: string, text: string): string => `  ${name.padEnd(nameColumnWidth)}  ${text}`;
   const positionText = ({
     revision,
     last: { term, index },
-    backupCreatedAt: madeAt,
+    backupCreatedAt,
     writtenAt,
-    mayHaveLongerLog: mayHaveMore,
+    mayHaveLongerLog,
   }: SurveyedCopy): string =>
-    `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
-    (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
+    `revision ${revision}, log entry ${index}${mayHaveLongerLog === true ? " or later, up to" : " of"} term ${term}` +
+    (backupCreatedAt === undefined ? "" : `, made at ${timeText(backupCreatedAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
-    ...mostUpToDateFirst(copies).map((copy) => line(copy.name, `${positionText(copy)} (${copy.where})`)),
+    ...mostUpToDateFirst(copies).map((copy) => formatLine(copy.name, `${positionText(copy)} (${copy.where})`)),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
-    ...gaps.map(({ name, why }) => line(name, why)),
+    ...gaps.map(({ name, why }) => formatLine(name, why)),
   ];
 }
 
@@ -104,23 +106,24 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
-  // The secret in a member's directory lets the directory's owner query the members directly, without a user
-  // or a certificate.
+  // A member's data directory contains broker credentials. With those, the directory's owner can query the
+  // members without an etcd user or a client certificate.
   const login = memberLogin(directory, "admin", "inner");
   const lockHolderPid = logLockHolder(directory);
-  const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
-  if (brokerStatus !== undefined || lockHolderPid !== undefined) {
+  const [statusViaBroker] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
+  if (statusViaBroker !== undefined || lockHolderPid !== undefined) {
     const memberSurvey = await requestSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
-    // A member that is too busy, or has a full disk, answers only at its broker.
-    const others =
-      memberSurvey || !brokerStatus
+    // A member that is too busy or has a full disk may not answer the request in its data directory. Then
+    // query all members through that member's broker instead.
+    const statusesViaBroker =
+      memberSurvey || !statusViaBroker
         ? []
         : await requestNodeStatuses(
             login!,
-            brokerStatus.members.map(({ id }) => id),
+            statusViaBroker.members.map(({ id }) => id),
           );
-    const statuses = memberSurvey?.statuses ?? others;
-    const ownStatus = statuses.find((status) => status.memberId === memberId) ?? brokerStatus;
+    const statuses = memberSurvey?.statuses ?? statusesViaBroker;
+    const ownStatus = statuses.find((status) => status.memberId === memberId) ?? statusViaBroker;
     const peerStatuses = statuses.filter((status) => status.memberId !== memberId);
     if (ownStatus === undefined)
       return [
@@ -155,14 +158,14 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
       ...(memberLogin(directory) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : []),
     ];
   } catch (error) {
-    const need = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
+    const howToRead = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
       {
         gap: {
           name,
           memberId,
           why: `${directory} can't be used: ${messageOf(error)}`,
-          ...(mayBeIntact(error) && { howToRead: need }),
+          ...(mayBeIntact(error) && { howToRead }),
         },
       },
     ];
@@ -170,8 +173,9 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
 }
 
 /**
- * Returns true if data that couldn't be read may still be intact. Corrupt data are known to be useless,
- * unlike data that an OS error hides. RocksDB reports the OS error only as text.
+ * Returns true if data that couldn't be read may still be intact. Corrupt data are useless, but data behind
+ * an OS error or in an unsupported format may be fine. RocksDB reports OS errors only as text, so the message
+ * is matched.
  */
 function mayBeIntact(error: unknown): boolean {
   return (
@@ -188,11 +192,12 @@ async function querySharedBrokers(
   record: MemberRecord,
   flags: ConnectionFlags,
 ): Promise<SurveyResponse[]> {
-  const others = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
-  if (others.length === 0) return [];
+  const otherMemberIds = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
+  if (otherMemberIds.length === 0) return [];
   try {
-    const statuses = await requestNodeStatuses({ ...flags, cluster }, others);
-    // A member of a successor cluster still responds under its old id.
+    const statuses = await requestNodeStatuses({ ...flags, cluster }, otherMemberIds);
+    // A member that has joined a newer cluster (one that a recovery created) still responds under its old
+    // member id.
     return statuses.map((status) => surveyFromStatus(status, record, undefined));
   } catch (error) {
     return [
@@ -214,12 +219,16 @@ async function requestNodeStatuses(
   return responses.flatMap((response) => (response === undefined ? [] : decodeNodeStatus(response)));
 }
 
-/** Queries a member that is waiting with retired data, through the broker of a member on this machine. */
+/**
+ * Queries a member that has stopped using its data (retired them) and waits to be healed. Such a member runs
+ * no raft-node that could report its status. The request goes through the broker of a member on this machine.
+ */
 async function queryRetiredCopy(
   { id, name }: KnownMember,
   directories: readonly string[],
 ): Promise<SurveyResponse | undefined> {
-  // Of the logins that commands use, only the one for backups may send extension requests to a member.
+  // Log in with the backup role. It is the only command-line role that may publish to a member's extension
+  // subjects.
   for (const login of directories.flatMap((directory) => memberLogin(directory, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
@@ -231,15 +240,15 @@ async function queryRetiredCopy(
     );
     if (response === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(response);
-    const where = "retired, on another machine or directory";
-    return { copy: { ...copy, ...copyFieldsFromRecord(record, clusterId), name, memberId: id, where } };
+    const locationText = "retired, on another machine or directory";
+    return { copy: { ...copy, ...copyFieldsFromRecord(record, clusterId), name, memberId: id, where: locationText } };
   }
   return undefined;
 }
 
 /**
- * Returns the pid of the process that has the member's log open. A member opens its log after its broker has
- * started.
+ * Returns the pid of the process that has the member's Raft log open. A starting member opens its log only
+ * after its broker has started.
  */
 export function logLockHolder(directory: string): number | undefined {
   return lockHolder(join(dataDirectoryHandle(directory).nodeDir, LOG_DIRECTORY, "LOCK"));
@@ -251,13 +260,13 @@ async function queryAtAddresses(
 ): Promise<SurveyResponse> {
   if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
-  // A stopped copy lacks the client addresses of members that first started after it stopped. These members
-  // may well form a live cluster.
+  // A stopped member's data lack the client addresses of members that first started later. Those members may
+  // well form a live cluster, so report this member as possibly running.
   if (clientUrls.length === 0)
     return {
       gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },
     };
-  // A loopback address leads to this machine, whichever member has advertised it.
+  // Skip the loopback addresses of a remote member: they would lead to this machine instead.
   const isLoopback = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
   const urls = clientUrls.filter((url) => !isLoopback(url) || peerUrls.some(isLoopback));
   // A member serves clients only once it has data.
@@ -276,14 +285,14 @@ async function queryAtAddresses(
       Promise.all([client.status(), client.inspection.overview().catch(() => undefined)]),
     );
     const { memberId, revision, leaderId } = status;
-    const running = runningCopy(status, overview);
+    const runningCopyFields = runningCopy(status, overview);
     const copy = {
       name,
       memberId,
       revision,
       where: `running at ${hideCredentials(endpoints)}`,
-      ...running,
-      unappliedEntries: running.last.index - status.appliedIndex,
+      ...runningCopyFields,
+      unappliedEntries: runningCopyFields.last.index - status.appliedIndex,
     };
     return { copy, isRunning: true, hasLeader: leaderId !== 0n };
   } catch (error) {
@@ -292,7 +301,7 @@ async function queryAtAddresses(
 }
 
 async function isAnyListening(urls: readonly string[]): Promise<boolean> {
-  const listens = (url: string): Promise<boolean> =>
+  const isListening = (url: string): Promise<boolean> =>
     new Promise<boolean>((resolve) => {
       const path = socketPathOf(url);
       const socket = connect(path === undefined ? parseListenUrl(url) : { path }, () => {
@@ -301,6 +310,6 @@ async function isAnyListening(urls: readonly string[]): Promise<boolean> {
       });
       socket.setTimeout(REQUEST_TIMEOUT_MS, () => socket.destroy());
       socket.on("error", () => undefined).once("close", () => resolve(false));
-    }).catch(() => false); // `member add` takes any text as a URL
-  return (await Promise.all(urls.map(listens))).includes(true);
+    }).catch(() => false); // the URL may be invalid, because `member add` accepts any text
+  return (await Promise.all(urls.map(isListening))).includes(true);
 }

@@ -14,31 +14,34 @@ export interface WitnessDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-const REAL_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
+const DEFAULT_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
 /**
- * How long the witness is watched. A leader that misses a voter writes a witness note within this time, even
- * if its store is slow.
+ * How long the witness store is watched for signs of a live leader. A leader that can't reach a voter writes
+ * a progress note (its last committed entry) to that store within this time, even if the store is slow.
  */
 export const WITNESS_WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_MS = 1000;
 
-/** Reads the objects and notes of the witness. A store that fails gets a second attempt. */
-export async function readWitness(survey: Survey, dependencies = REAL_DEPENDENCIES): Promise<WitnessReading> {
-  const first = await readOnce(survey, dependencies);
-  return isFullyRead(first) ? first : await readOnce(survey, dependencies);
+/**
+ * Reads the cluster's objects and the voters' progress notes from the witness store. Retries once if a read
+ * fails.
+ */
+export async function readWitness(survey: Survey, dependencies = DEFAULT_DEPENDENCIES): Promise<WitnessReading> {
+  const firstReading = await readWitnessOnce(survey, dependencies);
+  return isFullyRead(firstReading) ? firstReading : await readWitnessOnce(survey, dependencies);
 }
 
-async function readOnce(
+async function readWitnessOnce(
   { witnessObjects = [], members }: Survey,
   dependencies: WitnessDependencies,
 ): Promise<WitnessReading> {
   using stores = new WitnessStores(dependencies);
-  const voters = members.filter(hasVote).map(({ id }) => id);
+  const voterIds = members.filter(hasVote).map(({ id }) => id);
   const readings = await Promise.all(
     witnessObjects.map((object) =>
       stores
         .useObject(object, (store, name, signal) =>
-          Promise.all([store.read(name, signal), readNotes(store, name, voters, signal)]),
+          Promise.all([store.read(name, signal), readNotes(store, name, voterIds, signal)]),
         )
         .catch((error: unknown) => [messageOf(error), []] as const),
     ),
@@ -47,18 +50,19 @@ async function readOnce(
 }
 
 /**
- * Polls the witness until a note changes, or until none has changed for so long that their writers must be
- * down. The age of a note can't show that, because clocks may differ.
+ * Polls the witness store until a voter writes a new progress note there. Gives up once so much time has
+ * passed that the voters must be down. The timestamp in a note can't show that a voter is down, because
+ * clocks may differ.
  */
 export async function awaitNextNote(
-  before: WitnessReading,
+  initialReading: WitnessReading,
   survey: Survey,
-  dependencies = REAL_DEPENDENCIES,
+  dependencies = DEFAULT_DEPENDENCIES,
 ): Promise<WitnessReading> {
-  const end = dependencies.clock.now() + WITNESS_WATCH_MS;
+  const deadline = dependencies.clock.now() + WITNESS_WATCH_MS;
   for (;;) {
     await pause(POLL_MS, dependencies.clock);
-    const after = await readOnce(survey, dependencies);
-    if (dependencies.clock.now() >= end || findNewNote(before, after) !== undefined) return after;
+    const latestReading = await readWitnessOnce(survey, dependencies);
+    if (dependencies.clock.now() >= deadline || findNewNote(initialReading, latestReading) !== undefined) return latestReading;
   }
 }

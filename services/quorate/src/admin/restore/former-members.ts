@@ -22,12 +22,12 @@ interface MembershipRow {
  * @throws {CommandError} The backup doesn't have their peer URLs.
  */
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
-  const row = await readBackupMembership(chunks);
-  const voters = row?.members.filter(({ id }) => hasVote({ role: roleIn(row, id) })) ?? [];
-  const haveAllPeerUrls = voters.every(
+  const membership = await readBackupMembership(chunks);
+  const voters = membership?.members.filter(({ id }) => hasVote({ role: roleIn(membership, id) })) ?? [];
+  const allVotersHavePeerUrls = voters.every(
     ({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""),
   );
-  if (voters.length > 0 && haveAllPeerUrls)
+  if (voters.length > 0 && allVotersHavePeerUrls)
     return voters.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join();
   throw new CommandError(
     "The backup doesn't have the peer URLs of all members, since it is not of `quorate member` processes. Give --initial-cluster in place of --same-members.",
@@ -37,17 +37,17 @@ export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<
 export async function readBackupMembership(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<MembershipRow | undefined> {
-  const row = await metaRow(chunks, "membership");
+  const row = await readMetaRow(chunks, "membership");
   return row && (JSON.parse(decodeUtf8(row)) as MembershipRow);
 }
 
-/** Reads the term of the last entry that a backup has. */
+/** Reads the Raft term of the last applied log entry in a backup. */
 export async function readBackupTerm(chunks: AsyncIterable<Uint8Array>): Promise<number> {
-  const row = await metaRow(chunks, "applied");
+  const row = await readMetaRow(chunks, "applied");
   return loadPosition({ get: () => row }).term;
 }
 
-async function metaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array | undefined> {
+async function readMetaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array | undefined> {
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;

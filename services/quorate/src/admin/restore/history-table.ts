@@ -4,8 +4,8 @@ import { table } from "../../output/output-format";
 import { secondText } from "../../terminal/time-text";
 
 /**
- * Formats a table that helps a person distinguish the backup histories of one cluster name. It has no line
- * break at its end.
+ * Formats a table of backup histories. A history is the set of backups of one cluster, and several clusters
+ * may have had the same name. The table has no line break at its end.
  */
 export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
@@ -17,33 +17,33 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
     String(history.ownBackups.length),
     historyRemarks(history),
   ]);
-  const head = ["HISTORY", "FIRST BACKUP", "LAST BACKUP", "REVISION", "KEYS", "BACKUPS", "NOTE"];
-  return decodeUtf8(table(head, rows)).trimEnd();
+  const columnTitles = ["HISTORY", "FIRST BACKUP", "LAST BACKUP", "REVISION", "KEYS", "BACKUPS", "NOTE"];
+  return decodeUtf8(table(columnTitles, rows)).trimEnd();
 }
 
 /**
- * Returns the number of keys in the last backup of a history that records it. An incremental backup has that
- * number only in its `lineage` blob, if at all.
+ * Returns the most recent key count that a cluster's backups record, with its revision. A full backup always
+ * records the count. An incremental backup has it only in its optional `lineage` blob.
  */
 export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
-  const last = backups.findLast(({ kind, keyCount }) => kind === "full" || keyCount !== undefined);
-  return last && { keys: last.keyCount ?? last.keys, revision: last.revision };
+  const lastBackupWithCount = backups.findLast(({ kind, keyCount }) => kind === "full" || keyCount !== undefined);
+  return lastBackupWithCount && { keys: lastBackupWithCount.keyCount ?? lastBackupWithCount.keys, revision: lastBackupWithCount.revision };
 }
 
 function keysText(history: History<Manifest>): string {
   const keyCount = lastKeyCount(history);
   if (keyCount === undefined) return "-";
-  const isOld = keyCount.revision < history.ownBackups.at(-1)!.revision;
-  return isOld ? `${keyCount.keys} at revision ${keyCount.revision}` : `${keyCount.keys}`;
+  const isCountOutdated = keyCount.revision < history.ownBackups.at(-1)!.revision;
+  return isCountOutdated ? `${keyCount.keys} at revision ${keyCount.revision}` : `${keyCount.keys}`;
 }
 
 function historyRemarks({ source, branch, isReplaced }: History<Manifest>): string[] {
-  const continuation = source && `continues revision ${source.revision} of ${source.history.id}`;
+  const continuationText = source && `continues revision ${source.revision} of ${source.history.id}`;
   return [
     branch.rollbacks > 0 ? "began with a rollback" : [],
-    continuation ?? [],
+    continuationText ?? [],
     isReplaced ? "replaced" : [],
   ].flat();
 }

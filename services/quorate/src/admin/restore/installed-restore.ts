@@ -18,20 +18,20 @@ import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
 /**
- * Fills in missing flags from the machine's settings.
+ * Fills in missing flags from the settings that `quorate init` installed on this machine.
  *
- * @throws {CommandError} The settings lack something too.
+ * @throws {CommandError} A required value is missing from the settings too.
  */
 export function withInstalledDefaults(
   flags: GivenRestoreFlags,
-  installed: InstalledMember,
+  installedMember: InstalledMember,
 ): GivenRestoreFlags {
-  const { configDir: home, cluster, name, dataDir, members, backups } = installed;
-  if (backups === undefined) throw usageError(`The settings in ${home} name no backup target. Give --from.`);
+  const { configDir, cluster, name, dataDir, members, backups } = installedMember;
+  if (backups === undefined) throw usageError(`The settings in ${configDir} name no backup target. Give --from.`);
   const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;
   if (needsMembers && members === undefined)
     throw usageError(
-      `The settings in ${home} don't list the members. Run quorate init and this machine's install.sh again, or give --same-members.`,
+      `The settings in ${configDir} don't list the members. Run quorate init and this machine's install.sh again, or give --same-members.`,
     );
   const { target: from, encryptionKeyFile, s3Files } = backups;
   return {
@@ -48,10 +48,10 @@ export function withInstalledDefaults(
 }
 
 /**
- * Checks that the installed member's data directory is empty, or can be created. The units use only this
- * directory, so the usual advice to choose another one would not help.
+ * Checks that the installed member's data directory is empty, or can be created. The systemd units use only
+ * this directory, so the usual advice to choose another directory would not help.
  *
- * @throws {CommandError} It is neither.
+ * @throws {CommandError} The directory is not empty, or can't be created.
  */
 export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMember): void {
   if (existsSync(dataDir) && listDataDirectory(dataDir).length > 0)
@@ -69,8 +69,8 @@ export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMemb
  * @throws {CommandError} There is no such point, or it may not be the newest.
  */
 export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
-  const remembered = await findRememberedBackups({ target: flags.from, s3Files: flags.s3Files }, undefined);
-  const opened = await openRestorePoint({ ...flags, remembered }).catch((cause: unknown) => {
+  const rememberedBackups = await findRememberedBackups({ target: flags.from, s3Files: flags.s3Files }, undefined);
+  const restorePoint = await openRestorePoint({ ...flags, remembered: rememberedBackups }).catch((cause: unknown) => {
     if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
     throw new CommandError(
       `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
@@ -78,18 +78,18 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
       { cause },
     );
   });
-  if (opened.request.target !== "newest" || !isPerMachineTarget(flags.from)) return opened;
-  await opened[Symbol.asyncDispose]();
+  if (restorePoint.request.target !== "newest" || !isPerMachineTarget(flags.from)) return restorePoint;
+  await restorePoint[Symbol.asyncDispose]();
   throw restoreRefusalError(
     `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
       `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS}\` on all, and restore where the revision is highest`,
-    [toAlternative(opened, withPointFlags)],
+    [toAlternative(restorePoint, withPointFlags)],
   );
 }
 
 /**
- * Returns true if the target is a local directory that each of several machines has on its own disk, as
- * `quorate init --local-backups` sets it up.
+ * Returns true if the cluster has several machines, and each keeps backups in a directory on its own disk.
+ * `quorate init --local-backups` sets up such a cluster.
  */
 function isPerMachineTarget(from: string): boolean {
   const member = resolve(from) === LOCAL_BACKUPS ? readableMember() : undefined;
@@ -97,11 +97,11 @@ function isPerMachineTarget(from: string): boolean {
 }
 
 /**
- * Switches from root to the user of the systemd units, because that user can write the settings that name the
- * backups and their keys. If the member's data directory is being restored, that user is made its owner
- * first, as systemd would do when it starts the units.
+ * Switches from root to the user of the systemd units. That user can edit the settings that name the backups
+ * and their keys, so root must not open those paths. If the restore targets the member's data directory, that
+ * user is first made the directory's owner, as systemd would do.
  *
- * @throws {CommandError} That user can't create another directory that the flags name.
+ * @throws {CommandError} The flags name a different data directory, which that user can't create.
  */
 export async function becomeInstalledUser(
   { dataDir, owner, backups }: InstalledMember,
@@ -113,18 +113,18 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((candidate) => existsSync(candidate)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // Root reads the files named in the flags that are passed here. It must not do so for a key file whose path
-  // comes from the settings.
+  // `becomeServiceUser` reads the files that `flags` names while it is still root. So don't pass `flags` if
+  // the key file's path comes from the settings, which the service user can edit.
   const isKeyFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
   if (isKeyFromSettings) await becomeServiceUser(owner);
   else await becomeServiceUser(owner, flags);
   if (flags.dataDir === dataDir || canCreate(flags.dataDir)) return;
-  const key =
+  const keyFlagText =
     backups?.encryptionKeyFile === undefined ? "" : ` --encryption-key-file ${backups.encryptionKeyFile}`;
   throw new CommandError([
     `Without --from, the restore runs as the member's user, who can't write to ${flags.dataDir}. Nothing was changed.`,
     `Give a --data-dir that this user can create, such as /var/tmp/${basename(flags.dataDir)}.`,
-    `Or restore as root: name the backups with --from ${printable(flags.from)}${printable(key)}, and the member with --name and --same-members.`,
+    `Or restore as root: name the backups with --from ${printable(flags.from)}${printable(keyFlagText)}, and the member with --name and --same-members.`,
   ]);
 }
 

@@ -21,12 +21,15 @@ import { countOf } from "../../terminal/whole-number";
 import type { RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
-/** The contents of a restored data directory. */
+/**
+ * Describes what a restore writes into the data directory. The layout depends on the program that will use
+ * the directory.
+ */
 export interface RestoreLayout {
   readonly cluster: string;
   readonly clusterId: bigint;
   readonly members: readonly RestoredMember[];
-  /** The members whose data are restored, each with its directory in the data directory. */
+  /** The members whose data are restored, each with its subdirectory of the data directory. */
   readonly memberDirectories: readonly { readonly memberId: bigint; readonly directory: string }[];
   /** Writes the other files of the data directory, after the members' data. */
   finish(directory: string): void | Promise<void>;
@@ -37,8 +40,11 @@ export interface RestoreLayout {
 const MEMBERS_MAX = 9;
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
-/** Chooses the id of the new cluster, given its name and the id that is derived from its members. */
-type ChooseId = (cluster: string, derivedId: bigint) => bigint;
+/**
+ * Chooses the id of the new cluster. The arguments are the cluster's name, and the default id that is derived
+ * from the member ids.
+ */
+type ChooseClusterId = (cluster: string, derivedId: bigint) => bigint;
 
 /**
  * Returns the layout that `--layout` selects.
@@ -47,13 +53,13 @@ type ChooseId = (cluster: string, derivedId: bigint) => bigint;
  */
 export function chooseLayout(
   flags: RestoreFlags,
-  chooseId: ChooseId = (_, derivedId) => derivedId,
+  chooseClusterId: ChooseClusterId = (_, derivedId) => derivedId,
 ): RestoreLayout {
   switch (flags.layout) {
     case "member":
-      return memberLayout(flags, chooseId);
+      return memberLayout(flags, chooseClusterId);
     case "raft-node":
-      return raftNodeLayout(flags, chooseId);
+      return raftNodeLayout(flags, chooseClusterId);
     case "dev":
       return devLayout(flags);
     default:
@@ -64,31 +70,32 @@ export function chooseLayout(
 /**
  * The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster.
  */
-function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
+function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): RestoreLayout {
   const name = flags.name ?? "default";
-  // Without a token this may be a copy beside a cluster that still runs, so it gets a name of its own.
+  // Without `--initial-cluster-token`, the original cluster may still be running. So the restored cluster
+  // gets a random name, to keep the two apart.
   const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
-  const token = clusterName("--initial-cluster-token", flags.initialClusterToken ?? newToken());
-  const advertised = advertisedPeerUrls(name, flags);
+  const token = parseClusterNameFlag("--initial-cluster-token", flags.initialClusterToken ?? newToken());
+  const advertisedUrls = advertisedPeerUrls(name, flags);
   const initialMembers = parseInitialCluster(
-    flags.initialCluster ?? advertised.map((url) => `${name}=${url}`).join(),
+    flags.initialCluster ?? advertisedUrls.map((url) => `${name}=${url}`).join(),
   );
   const ownMember = initialMembers.find((initialMember) => initialMember.name === name);
   if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
-  if (ownMember.peerUrls.join() !== advertised.join())
+  if (ownMember.peerUrls.join() !== advertisedUrls.join())
     throw usageError(
-      `--initial-cluster has ${ownMember.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+      `--initial-cluster has ${ownMember.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertisedUrls.join()}`,
     );
   const members = withInitialMemberIds(initialMembers, token);
   const memberId = initialMemberId(ownMember.peerUrls, token);
-  const clusterId = chooseId(token, bootstrapClusterId(members.map(({ id }) => id)));
+  const clusterId = chooseClusterId(token, bootstrapClusterId(members.map(({ id }) => id)));
   const peers = initialMembers
     .filter((initialMember) => initialMember !== ownMember)
     .flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
     clusterId,
-    members: requireDistinct(members),
+    members: requireDistinctMembers(members),
     memberDirectories: [{ memberId, directory: "member" }],
     finish: (directory) => {
       fenceOffEtcd(directory);
@@ -102,33 +109,33 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
         peers,
       });
     },
-    startCommand: memberStartCommand(name, flags.dataDir, advertised),
+    startCommand: memberStartCommand(name, flags.dataDir, advertisedUrls),
   };
 }
 
 /**
- * Returns the command that starts the member, at its advertised host only. Its directory knows the cluster
- * and the other members.
+ * Returns the command that starts the restored member, listening only on its advertised host. The command
+ * needs no flags for the cluster or the other members, because the data directory records them.
  */
-function memberStartCommand(name: string, dataDir: string, advertised: readonly string[]): string {
+function memberStartCommand(name: string, dataDir: string, advertisedUrls: readonly string[]): string {
   const args = [
     `${commandName()} member`,
     ...(name === "default" ? [] : [`--name ${shellQuote(name)}`]),
     ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellQuote(dataDir)}`]),
   ];
-  const [peerUrl = PEER_URL_DEFAULT] = advertised;
-  if (advertised.join() === PEER_URL_DEFAULT) return args.join(" ");
+  const [peerUrl = PEER_URL_DEFAULT] = advertisedUrls;
+  if (advertisedUrls.join() === PEER_URL_DEFAULT) return args.join(" ");
   const clientUrl = peerUrl.replace(/(?::\d*)?\/?$/, ":2379");
   return [
     ...args,
-    `--initial-advertise-peer-urls ${shellQuote(advertised.join())}`,
-    `--listen-peer-urls ${shellQuote(advertised.join())}`,
+    `--initial-advertise-peer-urls ${shellQuote(advertisedUrls.join())}`,
+    `--listen-peer-urls ${shellQuote(advertisedUrls.join())}`,
     `--advertise-client-urls ${shellQuote(clientUrl)} --listen-client-urls ${shellQuote(clientUrl)}`,
-    ...(advertised.some(isEncryptedUrl) ? ["(and the flags for its certificates)"] : []),
+    ...(advertisedUrls.some(isEncryptedUrl) ? ["(and the flags for its certificates)"] : []),
   ].join(" ");
 }
 
-/** Returns the peer URLs of this member, which `--initial-cluster` names, too. */
+/** Returns this member's peer URLs, from `--initial-advertise-peer-urls` or else from `--initial-cluster`. */
 function advertisedPeerUrls(
   name: string,
   { initialAdvertisePeerUrls, initialCluster }: RestoreFlags,
@@ -141,42 +148,42 @@ function advertisedPeerUrls(
 }
 
 /**
- * The layout for a separate raft-node. Unless the flags give the ids, they are derived from the names, as in
- * a new cluster.
+ * The layout for a standalone raft-node. Unless the flags give the member ids and the cluster id, the ids are
+ * derived from the names, as in a new cluster.
  */
-function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): RestoreLayout {
-  const cluster = clusterName("--cluster", requireFlag(flags, "cluster"));
+function raftNodeLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): RestoreLayout {
+  const cluster = parseClusterNameFlag("--cluster", requireFlag(flags, "cluster"));
   const name = requireFlag(flags, "name");
-  const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
-  for (const part of parts.filter((entry) => !entry.includes("://") && entry.includes("=")))
-    parseIdFlag("--initial-cluster", part.slice(part.indexOf("=") + 1));
-  const members = parseInitialMembers(parts, cluster).map((member) => ({ peerUrls: [], ...member }));
+  const memberSpecs = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
+  for (const memberSpec of memberSpecs.filter((entry) => !entry.includes("://") && entry.includes("=")))
+    parseIdFlag("--initial-cluster", memberSpec.slice(memberSpec.indexOf("=") + 1));
+  const members = parseInitialMembers(memberSpecs, cluster).map((member) => ({ peerUrls: [], ...member }));
   const ownMember = members.find((member) => member.name === name);
   if (flags.memberId !== undefined && ownMember?.id !== parseIdFlag("--member-id", flags.memberId))
     throw usageError(
       `--initial-cluster does not name ${name}=${flags.memberId}, which is --name and --member-id`,
     );
   if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
-  const start = `--name ${shellQuote(name)} --cluster ${cluster} --initial-cluster-state existing`;
+  const startFlags = `--name ${shellQuote(name)} --cluster ${cluster} --initial-cluster-state existing`;
   return {
     cluster,
     clusterId:
       flags.clusterId === undefined
-        ? chooseId(cluster, bootstrapClusterId(members.map(({ id }) => id)))
+        ? chooseClusterId(cluster, bootstrapClusterId(members.map(({ id }) => id)))
         : parseIdFlag("--cluster-id", flags.clusterId),
-    members: requireDistinct(members),
+    members: requireDistinctMembers(members),
     memberDirectories: [{ memberId: ownMember.id, directory: "." }],
     finish: () => undefined,
-    startCommand: `${commandName()} raft-node ${start} --data-dir ${shellQuote(flags.dataDir)} (and the flags for its brokers)`,
+    startCommand: `${commandName()} raft-node ${startFlags} --data-dir ${shellQuote(flags.dataDir)} (and the flags for its brokers)`,
   };
 }
 
 /** The layout for `quorate dev`, with the data of all members. */
 function devLayout(flags: RestoreFlags): RestoreLayout {
-  const cluster = clusterName("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
-  const size = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
-  if (size > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
-  const topology = { ...newTopology({ cluster, members: size }), initialized: true };
+  const cluster = parseClusterNameFlag("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
+  const memberCount = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
+  if (memberCount > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
+  const topology = { ...newTopology({ cluster, members: memberCount }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({
     name,
     id: parseHexId(memberId),
@@ -203,7 +210,7 @@ export function resolveMemberDirectories(
   }));
 }
 
-function requireDistinct(members: readonly RestoredMember[]): readonly RestoredMember[] {
+function requireDistinctMembers(members: readonly RestoredMember[]): readonly RestoredMember[] {
   for (const values of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
     if (new Set(values).size < values.length) throw usageError("--initial-cluster names a member twice");
   return members;
@@ -222,7 +229,7 @@ function parseIdFlag(flag: string, text: string): bigint {
   return parseHexId(text);
 }
 
-function clusterName(flag: string, text: string): string {
+function parseClusterNameFlag(flag: string, text: string): string {
   try {
     return parseClusterName(text);
   } catch (error) {

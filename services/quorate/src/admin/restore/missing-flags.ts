@@ -3,36 +3,36 @@ import { commandName, flagOf } from "../../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "../../connection/cluster-file";
 import type { RestoreFlags } from "./restore-flags";
 
-/** The flags as given on the command line. Some of the missing ones can be derived. */
+/** The restore flags as given on the command line, before defaults are derived for the missing flags. */
 export type GivenRestoreFlags = Partial<RestoreFlags> & Pick<RestoreFlags, "layout">;
 
-/** For each layout, the flags that have no default and can't be derived. */
+/** For each value of `--layout`, the flags that have no default and can't be derived. */
 const REQUIRED_FLAGS: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
   "raft-node": ["from", "dataDir", "name", "cluster", "initialCluster"],
 };
 
 /**
- * Derives the missing flags that can be derived.
+ * Fills in defaults for the missing flags.
  *
- * @throws {CommandError} Others are missing. All of them are named at once.
+ * @throws {CommandError} Required flags are missing. The error names all of them.
  */
 export function completeRestoreFlags(flags: GivenRestoreFlags): RestoreFlags {
-  const hasOthers = flags.layout === "member" && (flags.initialCluster?.split(",").length ?? 1) > 1;
-  const required = [
+  const hasOtherMembers = flags.layout === "member" && (flags.initialCluster?.split(",").length ?? 1) > 1;
+  const requiredFlags = [
     ...(REQUIRED_FLAGS[flags.layout] ?? ["from"]),
-    // All members of a new cluster need the same token, so none of them can choose it.
-    ...(hasOthers ? (["name", "initialClusterToken"] as const) : []),
+    // All members of the new cluster need the same token, so a token can't be generated here.
+    ...(hasOtherMembers ? (["name", "initialClusterToken"] as const) : []),
   ];
   if (flags.sameMembers === true && (flags.layout !== "member" || flags.initialCluster !== undefined))
     throw usageError("--same-members stands in place of --initial-cluster, and is only for --layout member.");
-  if (required.join() === "from" && !flags.from)
+  if (requiredFlags.join() === "from" && !flags.from)
     throw usageError(
       `Say where the backups are: --from DIRECTORY, or --from s3://BUCKET/PREFIX. \`${commandName()} restore --help\` has examples.`,
     );
-  const missing = required.filter((flag) => (flags[flag] ?? "") === "").map(flagOf);
-  if (missing.length > 0)
+  const missingFlags = requiredFlags.filter((flag) => (flags[flag] ?? "") === "").map(flagOf);
+  if (missingFlags.length > 0)
     throw usageError(
-      `restore with --layout ${flags.layout} also needs ${missing.join(", ")}. See the examples of \`restore --help\`.`,
+      `restore with --layout ${flags.layout} also needs ${missingFlags.join(", ")}. See the examples of \`restore --help\`.`,
     );
   const { from = "", name = "default", layout } = flags;
   const dataDir = flags.dataDir ?? (layout === "dev" ? DATA_DIR_DEFAULT : `${name}.quorate`);
@@ -47,8 +47,8 @@ export function completeRestoreFlags(flags: GivenRestoreFlags): RestoreFlags {
  */
 export function withMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
   const names = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];
-  const [only] = names;
-  const name = flags.name ?? (names.length === 1 ? only : undefined);
+  const [firstName] = names;
+  const name = flags.name ?? (names.length === 1 ? firstName : undefined);
   if (name === undefined || !names.includes(name))
     throw usageError(
       `The members at the time of the backup were ${names.join(", ")}. Say with --name which one this is.`,

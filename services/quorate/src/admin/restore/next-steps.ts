@@ -8,7 +8,7 @@ import type { RestoreLayout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
 type Flags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
-type Members = Pick<
+type RestoredCluster = Pick<
   RestoreLayout,
   "cluster" | "clusterId" | "members" | "memberDirectories" | "startCommand"
 >;
@@ -18,33 +18,36 @@ type Members = Pick<
  *
  * @param unit The member's systemd unit, if `quorate init` has set this machine up.
  */
-export function nextSteps(flags: Flags, layout: Members, unit: string | undefined): string {
+export function nextSteps(flags: Flags, layout: RestoredCluster, unit: string | undefined): string {
   const { members, memberDirectories, startCommand } = layout;
-  const isRestored = ({ id }: Members["members"][number]): boolean =>
+  const isRestored = ({ id }: RestoredCluster["members"][number]): boolean =>
     memberDirectories.some(({ memberId }) => memberId === id);
   const systemctlCommand = (name: string): string => `systemctl enable --now ${unit} backup-agent@${name}`;
   const startText = `Start it:\n  ${printable(unit === undefined ? startCommand : systemctlCommand(members.find(isRestored)!.name))}\n`;
-  const others = members.filter((member) => !isRestored(member)).map(({ name }) => name);
-  if (others.length === 0) return startText;
-  const how = unit === undefined ? "with these flags" : "with its name for NAME";
-  const line = unit === undefined ? flagsOfOthers(flags, layout) : systemctlCommand("NAME");
+  const otherMemberNames = members.filter((member) => !isRestored(member)).map(({ name }) => name);
+  if (otherMemberNames.length === 0) return startText;
+  const howToStartText = unit === undefined ? "with these flags" : "with its name for NAME";
+  const startLine = unit === undefined ? flagsForOtherMembers(flags, layout) : systemctlCommand("NAME");
   return (
-    `${startText}Then start ${printable(others.join(", "))} with empty data directories. They get their data from this member. Start each ${how}:\n` +
-    `  ${printable(line)}\n`
+    `${startText}Then start ${printable(otherMemberNames.join(", "))} with empty data directories. They get their data from this member. Start each ${howToStartText}:\n` +
+    `  ${printable(startLine)}\n`
   );
 }
 
-/** Returns the flags from which the other members derive the same ids that the restore has given them. */
-function flagsOfOthers({ layout, initialCluster = "", clusterId }: Flags, restored: Members): string {
-  const name = layout === "member" ? "--initial-cluster-token" : "--cluster";
+/**
+ * Returns the flags for starting the other members. From these flags, the members derive the same ids that
+ * the restore has assigned to them.
+ */
+function flagsForOtherMembers({ layout, initialCluster = "", clusterId }: Flags, restoredCluster: RestoredCluster): string {
+  const clusterNameFlag = layout === "member" ? "--initial-cluster-token" : "--cluster";
   const args = [
-    name,
-    restored.cluster,
+    clusterNameFlag,
+    restoredCluster.cluster,
     "--initial-cluster",
     initialCluster,
     "--initial-cluster-state",
     "new",
   ];
-  const id = clusterId === undefined ? [] : ["--cluster-id", hexId(restored.clusterId)];
-  return [...args, ...id].map(shellQuote).join(" ");
+  const clusterIdArgs = clusterId === undefined ? [] : ["--cluster-id", hexId(restoredCluster.clusterId)];
+  return [...args, ...clusterIdArgs].map(shellQuote).join(" ");
 }

@@ -5,8 +5,8 @@ import { timeText } from "../../terminal/time-text";
 const REPORTED_JUMPS_MAX = 3;
 
 /**
- * Returns a warning that names the later revisions which may also have been written by the requested time.
- * They are from its last two seconds at most.
+ * Returns a warning if revisions after the restore point may also have been written before the requested
+ * time. Such revisions are from at most the last two seconds before that time.
  */
 export function laterRevisionsWarning({ revision, time, next }: RestorePoint, flag: string): string[] {
   if (next === undefined || next.revision === revision) return [];
@@ -17,7 +17,7 @@ export function laterRevisionsWarning({ revision, time, next }: RestorePoint, fl
 }
 
 /**
- * Returns a warning for each jump of an agent's clock.
+ * Returns a warning for each jump of a backup agent's clock.
  *
  * @param manifests The backups, in the order in which they were made.
  */

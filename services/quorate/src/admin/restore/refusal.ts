@@ -13,10 +13,10 @@ export interface RestoreAlternative {
   readonly command: string;
 }
 
-/** Returns the command line that restores a state. */
+/** Builds the command line that restores the state of a given plan. */
 export type CommandBuilder = (plan: RestorePlan) => string;
 
-const POINT_FLAGS = [
+const RESTORE_POINT_FLAGS = [
   "--backup",
   "--to-revision",
   "--to-time",
@@ -29,20 +29,20 @@ const POINT_FLAGS = [
 /**
  * Returns the current command line with some flags replaced.
  *
- * @param dropped The flags to remove. Each takes a value.
+ * @param droppedFlags The flags to remove. Each of these flags takes a value, which is removed too.
  */
-export function commandWith(dropped: readonly string[], added: readonly string[]): string {
-  return rewriteCommandLine(withAbsoluteTimes(originalArgs()), dropped, added);
+export function commandWith(droppedFlags: readonly string[], addedArgs: readonly string[]): string {
+  return rewriteCommandLine(withAbsoluteTimes(originalArgs()), droppedFlags, addedArgs);
 }
 
 /**
- * Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and
- * `undelete` without `--as-of`.
+ * Returns the current command line, changed to select the plan's restore point. Used by `restore`, by
+ * `recover`, and by `undelete` without `--as-of`.
  */
 export function withPointFlags(plan: RestorePlan): string {
   const { history, target } = requestForPlan(plan);
   return commandWith(
-    POINT_FLAGS,
+    RESTORE_POINT_FLAGS,
     history === undefined
       ? ["--backup", target.backup]
       : ["--history", history, "--to-revision", `${target.revision}`],
@@ -54,10 +54,8 @@ export function withAsOf({ point }: RestorePlan): string {
 }
 
 /**
- * Turns a refusal of the restore planner into a `CommandError` that lists the alternatives. Other errors are
- * returned unchanged.
- *
- * @returns Other errors as they are.
+ * If the requested restore point is unavailable or ambiguous, returns a `CommandError` that lists the
+ * alternatives. Other errors are returned unchanged.
  */
 export function explainedRefusal(error: unknown, buildCommand: CommandBuilder): unknown {
   if (error instanceof PointUnavailableError)
@@ -88,6 +86,6 @@ export function restoreRefusalError(
   cause?: unknown,
 ): CommandError {
   const lines = choices.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
-  const first = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
-  return new CommandError([first, ...lines], 1, { cause });
+  const firstLine = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
+  return new CommandError([firstLine, ...lines], 1, { cause });
 }

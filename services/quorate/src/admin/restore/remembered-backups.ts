@@ -6,9 +6,11 @@ import { readableMember, type BackupAccess } from "../../connection/installation
 import { resolveStoreAddress } from "../../connection/s3-settings";
 
 /**
- * Returns the last backups in a target that the active agent and the member on this machine know of.
+ * Returns the latest backups that should exist in a backup target, according to the active backup agent and
+ * the member on this machine.
  *
- * @param dataDir Default: that of the member which `quorate init` has set up here.
+ * @param dataDir The member's data directory. Default: the directory of the member that `quorate init` has
+ *   set up on this machine.
  */
 export async function findRememberedBackups(
   { target, s3Files }: Pick<BackupAccess, "target" | "s3Files">,
@@ -26,16 +28,16 @@ export async function findRememberedBackups(
 
 /** Keeps only the backups of one cluster. Several clusters may share a target. */
 export function filterByCluster(
-  remembered: readonly RememberedBackup[] = [],
+  rememberedBackups: readonly RememberedBackup[] = [],
   name: string,
 ): RememberedBackup[] {
-  return remembered.filter(({ cluster = name }) => cluster === name);
+  return rememberedBackups.filter(({ cluster = name }) => cluster === name);
 }
 
 function readRecordedBackups(dataDir: string | undefined): readonly KnownBackups[] {
   try {
     return dataDir === undefined ? [] : readSources(dataDir).backups;
   } catch {
-    return []; // the disk may be the one that has failed
+    return []; // the data directory may be on the failed disk that made the restore necessary
   }
 }

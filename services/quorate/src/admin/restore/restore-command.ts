@@ -111,10 +111,11 @@ export function restoreCommand(): Command {
 /**
  * Restores a backup into a data directory.
  *
- * @param installed Set if the flags come from this machine's settings.
+ * @param installedMember Set if the flags come from this machine's settings.
  */
-async function restore(givenFlags: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
-  // Validate the flags before the store is read, except those whose meaning depends on the backup.
+async function restore(givenFlags: RestoreFlags, installedMember: InstalledMember | undefined): Promise<void> {
+  // Validate the flags before the backup store is read. Flags whose meaning depends on the backup are
+  // validated later.
   parseRestoreTarget(givenFlags);
   const bumpRevision = parseBumpRevision(givenFlags);
   if (givenFlags.sameMembers !== true) chooseLayout(givenFlags);
@@ -122,54 +123,54 @@ async function restore(givenFlags: RestoreFlags, installed: InstalledMember | un
     printWarning(
       `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
     );
-  const member = installed?.dataDir === givenFlags.dataDir ? installed : undefined;
-  if (member !== undefined) requireEmptyDataDirectory(member);
-  if (installed !== undefined) await becomeInstalledUser(installed, givenFlags);
+  const memberBeingRestored = installedMember?.dataDir === givenFlags.dataDir ? installedMember : undefined;
+  if (memberBeingRestored !== undefined) requireEmptyDataDirectory(memberBeingRestored);
+  if (installedMember !== undefined) await becomeInstalledUser(installedMember, givenFlags);
   checkRestoreTarget(givenFlags.dataDir);
-  await using opened = await openKnownPoint(givenFlags, installed !== undefined);
+  await using restorePoint = await openKnownPoint(givenFlags, installedMember !== undefined);
   tuneForBulkData();
-  const { repository, clusterOf, histories, highestRevision } = opened;
-  const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
-  await opened.read(async (plan, state) => {
+  const { repository, clusterOf, histories, highestRevision } = restorePoint;
+  const usedClusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
+  await restorePoint.read(async (plan, state) => {
     const { point } = plan;
-    const access = await restoredAccess(opened, plan, givenFlags.usersFrom);
+    const authAndQuotas = await restoredAccess(restorePoint, plan, givenFlags.usersFrom);
     const flags = {
       ...(givenFlags.sameMembers === true
         ? withMembers(givenFlags, await formerMembers(readLastOfChain(repository, point)))
         : givenFlags),
     };
     const layout = chooseLayout(flags, (cluster, id) =>
-      cluster === clusterOf ? restoredClusterId(id, point.id, clusterIds, printWarning) : id,
+      cluster === clusterOf ? restoredClusterId(id, point.id, usedClusterIds, printWarning) : id,
     );
     if (bumpRevision > 0 && point.revision + bumpRevision <= highestRevision)
       printWarning(
         `the backups reach revision ${highestRevision}, so revisions may be used again. Without --bump-revision, the revision jumps above them`,
       );
-    if (installed !== undefined) process.stdout.write(planText(point, flags, layout));
-    using rows = new RowProgress(point);
-    const restored = await fillDirectory(flags.dataDir, async (directory) => {
-      const members = await restoreMembers({
+    if (installedMember !== undefined) process.stdout.write(planText(point, flags, layout));
+    using rowProgress = new RowProgress(point);
+    const restoreResult = await fillDirectory(flags.dataDir, async (directory) => {
+      const membersResult = await restoreMembers({
         cluster: {
           cluster: layout.cluster,
           clusterId: layout.clusterId,
           members: layout.members,
           bumpRevision,
           jumpAbove: jumpsByClock(givenFlags) ? highestRevision : undefined,
-          source: access === undefined ? point.id : `${point.id} ${givenFlags.usersFrom!}`,
+          source: authAndQuotas === undefined ? point.id : `${point.id} ${givenFlags.usersFrom!}`,
           formerIds: [plan.history.lineage.clusterId],
         },
         origin: originOf(plan),
         targets: resolveMemberDirectories(layout, directory),
         ...state,
-        access,
-        progress: rows.progress,
+        access: authAndQuotas,
+        progress: rowProgress.progress,
       });
       await layout.finish(directory);
-      return members;
+      return membersResult;
     });
-    rows.end();
-    const instructions = nextSteps(flags, layout, member?.unit);
-    process.stdout.write(`${restoreSummary({ ...opened, ...plan }, flags, restored)}\n${instructions}`);
+    rowProgress.end();
+    const instructions = nextSteps(flags, layout, memberBeingRestored?.unit);
+    process.stdout.write(`${restoreSummary({ ...restorePoint, ...plan }, flags, restoreResult)}\n${instructions}`);
   });
 }
 
@@ -178,30 +179,30 @@ function restoreSummary(
   flags: RestoreFlags,
   { position, hash }: Awaited<ReturnType<typeof restoreMembers>>,
 ): string {
-  const newest = position.revision;
+  const revisionAfterRestore = position.revision;
   const { chain, revision, time } = point;
-  const continuation =
-    newest === revision
+  const continuationText =
+    revisionAfterRestore === revision
       ? ""
-      : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
-  const bumped = jumpsByClock(flags)
+      : `The cluster continues at revision ${revisionAfterRestore}. All earlier ones are compacted.\n`;
+  const revisionBumpText = jumpsByClock(flags)
     ? "At the first start the revision jumps, and all earlier ones are compacted. To read the old history, restore with --keep-revisions.\n"
-    : continuation;
-  const [base] = chain;
-  const isContinuous = base?.stream !== undefined && chain.length > 1;
-  const sources = isContinuous
-    ? `${base.id} and the changes up to ${listedIdOf(point)}`
+    : continuationText;
+  const [fullBackup] = chain;
+  const isContinuous = fullBackup?.stream !== undefined && chain.length > 1;
+  const sourcesText = isContinuous
+    ? `${fullBackup.id} and the changes up to ${listedIdOf(point)}`
     : chain.map(({ id }) => id).join(", ");
   return (
-    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sources}.\n` +
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sourcesText}.\n` +
     `It had been written by ${timeText(time)}.\n` +
-    `${bumped}HashKV at revision ${revision}: ${hash}.`
+    `${revisionBumpText}HashKV at revision ${revision}: ${hash}.`
   );
 }
 
 /**
- * Runs `action`, and reports an error that has a code in one line. Any other error is unexpected, and its
- * stack is shown.
+ * Runs `action`. An error that has a `code` is expected, and is reported as a one-line message. Any other
+ * error is rethrown, so that its stack trace is shown.
  */
 async function withRestoreErrors(dataDir: string, action: () => Promise<void>): Promise<void> {
   try {

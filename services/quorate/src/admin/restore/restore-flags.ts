@@ -7,26 +7,34 @@ import { parseTimeFlag } from "./time-flag";
 export const HISTORY_HELP =
   "history to read, if several clusters had that name; `quorate backup list` shows them";
 
-/** The flags that choose a state in a store of backups. */
+/** The flags that select a backup store, and the state to restore from that store. */
 export interface BackupChoice {
   readonly from: string;
   /** The name of the cluster that was backed up. `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
   /**
-   * The id of the backup history to read. `undefined`: the history that has replaced all others of that name.
+   * The id of the backup history to read, if several clusters have had the same name. Default: the history of
+   * the cluster that has replaced all the others.
    */
   readonly history?: string;
   readonly backup?: string;
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly encryptionKeyFile?: string;
-  /** Not a flag: a service's credential files, with which the S3 bucket is opened. */
+  /**
+   * The S3 credential files of an installed service, for opening the bucket. This is not a command-line flag.
+   */
   readonly s3Files?: S3Files | undefined;
-  /** Set if `--as-of` has chosen the point, so that advice names this flag. */
+  /** Set if the user chose the restore point with `--as-of`. Suggested commands then use that flag too. */
   readonly asOf?: string;
-  /** Not a flag: the revision that the running cluster knows for `toTime`. */
+  /**
+   * The revision that was current at `toTime`, according to the running cluster. This is not a command-line
+   * flag.
+   */
   readonly revisionAtTime?: number | undefined;
-  /** Not a flag: the last backups that agents and members have recorded for this store. */
+  /**
+   * The latest backups that agents and members have recorded for this store. This is not a command-line flag.
+   */
   readonly remembered?: readonly RememberedBackup[];
 }
 
@@ -45,7 +53,8 @@ export interface RestoreFlags extends BackupChoice {
   readonly initialAdvertisePeerUrls?: string;
   readonly members?: string;
   /**
-   * Whose users, roles and quotas to take, if they have changed between the backups around the restore point.
+   * Which backup's users, roles and quotas to restore, if they differ between the backups before and after
+   * the restore point.
    */
   readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
@@ -87,7 +96,7 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
 }
 
 /**
- * Returns true if the restored cluster's revision jumps ahead by an amount that is derived from the clock.
+ * Returns true if the restored cluster bumps its revision by an amount that is derived from the current time.
  * That is the default.
  */
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {

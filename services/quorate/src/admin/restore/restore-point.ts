@@ -26,14 +26,15 @@ import { parseRestoreTarget, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 
-/** The input that `restoreState` needs. Its chunks can be read only once. */
+/** The input of `restoreState`. The backup data in `backups` are streamed, and can be read only once. */
 type RestoreInput = Pick<StateRestoreRequest, "backups" | "revision" | "expected">;
 
-/** Chooses a history if the flags don't. */
+/** Chooses which cluster's backups to read if the user gave no `--history`. */
 type HistoryChooser = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
 
 /**
- * The store has backups of the cluster, but all are corrupt, unreadable for this user, or need another key.
+ * The store has backups of the cluster, but none can be read. Each is corrupt, is inaccessible to this user,
+ * or needs another encryption key.
  */
 export class NoReadableBackupError extends NoSuchBackupError {}
 
@@ -41,7 +42,7 @@ export class NoReadableBackupError extends NoSuchBackupError {}
 export interface ResolvedRestorePoint extends RestorePlan {
   readonly repository: BackupRepository;
   readonly request: RestoreRequest;
-  /** All histories that have backups under the cluster's name. */
+  /** The backup histories of all clusters that have had this cluster's name. */
   readonly histories: readonly History<Manifest>[];
   /** The highest revision in any of these histories. */
   readonly highestRevision: number;
@@ -49,11 +50,11 @@ export interface ResolvedRestorePoint extends RestorePlan {
   /** Returns the backups that can't be used, including those that `read` has found. */
   problems(): ListedTarget["problems"];
   /**
-   * Calls `action` to read the backups. If it finds one corrupt or unreadable, and other backups lead to the
-   * same state, it is called again with those.
+   * Calls `action` to read the backups. If a backup turns out to be corrupt or unreadable, and other backups
+   * lead to the same state, `action` is called again with those backups.
    *
-   * @throws {CommandError} No other backups lead to that state. The error names the newest state that is
-   *   left.
+   * @throws {CommandError} No other backups lead to that state. The error names the newest state that can
+   *   still be restored.
    */
   read<T>(action: (plan: RestorePlan, state: RestoreInput) => Promise<T>): Promise<T>;
 }
@@ -77,23 +78,23 @@ export async function openRestorePoint(
   await using stack = new AsyncDisposableStack();
   using _settings = await useS3Settings(choice.from, choice.s3Files);
   const store = stack.use(await openBlobStore(choice.from, { warn: printWarning }));
-  const clusterOf = choice.clusterOf ?? (await onlyClusterIn(store, choice.from));
-  const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const resolved = await findRestorePoint(
+  const backedUpClusterName = choice.clusterOf ?? (await requireSingleClusterName(store, choice.from));
+  const repository = new BackupRepository({ cluster: backedUpClusterName, key }, { store });
+  const restorePoint = await findRestorePoint(
     repository,
-    { ...choice, remembered: filterByCluster(choice.remembered, clusterOf) },
+    { ...choice, remembered: filterByCluster(choice.remembered, backedUpClusterName) },
     choice.asOf === undefined ? withPointFlags : withAsOf,
     chooseHistory,
   );
-  const owned = stack.move();
-  return { ...resolved, clusterOf, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  const resources = stack.move();
+  return { ...restorePoint, clusterOf: backedUpClusterName, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }
 
 /**
- * Finds the restore point that the flags choose in a repository.
+ * Finds the restore point that the flags choose in a backup repository.
  *
- * @throws {CommandError} The backups don't have exactly that point. The error lists the alternatives, and has
- *   the restore planner's error as its cause.
+ * @throws {CommandError} The backups can't restore exactly that point. The error lists the alternatives, and
+ *   its cause is the restore planner's error.
  */
 export async function findRestorePoint(
   repository: BackupRepository,
@@ -101,32 +102,33 @@ export async function findRestorePoint(
   buildCommand: CommandBuilder,
   chooseHistory: HistoryChooser = () => undefined,
 ): Promise<ResolvedRestorePoint> {
-  const { remembered, revisionAtTime } = choice;
+  const { remembered: rememberedBackups, revisionAtTime } = choice;
   const target = parseRestoreTarget(choice);
-  const namesBackup = typeof target === "object" && "backup" in target;
-  const reportedTopics = new Set<string>();
+  const isBackupIdGiven = typeof target === "object" && "backup" in target;
+  const reportedProblemKeys = new Set<string>();
   const buildRequest = ({ histories, problems }: ListedTarget): RestoreRequest => {
     for (const { id, error } of problems.toReversed()) {
-      // Thousands of backups may have the same missing encryption key, so only the newest is reported.
-      const topic = error instanceof BackupKeyError ? error.why : id;
-      if (!reportedTopics.has(topic)) process.stderr.write(textLine(error.message));
-      reportedTopics.add(topic);
+      // Thousands of backups may need the same missing encryption key, so only the newest of those backups is
+      // reported.
+      const problemKey = error instanceof BackupKeyError ? error.why : id;
+      if (!reportedProblemKeys.has(problemKey)) process.stderr.write(textLine(error.message));
+      reportedProblemKeys.add(problemKey);
     }
-    if (histories.length === 0 && problems.length > 0 && !namesBackup)
+    if (histories.length === 0 && problems.length > 0 && !isBackupIdGiven)
       throw new NoReadableBackupError("There are no backups that can be read");
     return {
       target,
       revisionAtTime,
-      history: choice.history ?? (namesBackup ? undefined : chooseHistory(histories)?.id),
+      history: choice.history ?? (isBackupIdGiven ? undefined : chooseHistory(histories)?.id),
     };
   };
-  const refuse = (error: unknown): never => {
+  const throwWithAlternatives = (error: unknown): never => {
     throw explainedRefusal(error, buildCommand);
   };
-  const planned = await planFromTarget(repository, buildRequest, remembered).catch(refuse);
-  const { contents, request, plan } = planned;
+  const planningResult = await planFromTarget(repository, buildRequest, rememberedBackups).catch(throwWithAlternatives);
+  const { contents, request, plan } = planningResult;
   const { histories } = contents;
-  if (histories.length > 1 && !namesBackup)
+  if (histories.length > 1 && !isBackupIdGiven)
     process.stderr.write(
       `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
     );
@@ -135,7 +137,7 @@ export async function findRestorePoint(
     choice.asOf === undefined ? "--to-revision" : "--as-of",
   ))
     process.stderr.write(`${warning}\n`);
-  const stateOf = ({ point }: RestorePlan): RestoreInput => ({
+  const toRestoreInput = ({ point }: RestorePlan): RestoreInput => ({
     backups: readChain(repository, point),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
@@ -143,20 +145,20 @@ export async function findRestorePoint(
   let { problems } = contents;
   const read: ResolvedRestorePoint["read"] = (action) =>
     readWithFallback(
-      planned,
-      remembered,
-      (current) => {
-        if (current !== plan)
+      planningResult,
+      rememberedBackups,
+      (currentPlan) => {
+        if (currentPlan !== plan)
           process.stderr.write(
             textLine("Other backups lead to the same state, so the restore begins again."),
           );
-        return action(current, stateOf(current));
+        return action(currentPlan, toRestoreInput(currentPlan));
       },
       (problem) => {
         process.stderr.write(textLine(problem.error.message));
         problems = [...problems, problem];
       },
-    ).catch(refuse);
+    ).catch(throwWithAlternatives);
   const highestRevision = highestRevisionIn(contents.manifests);
   return {
     ...plan,
@@ -164,7 +166,7 @@ export async function findRestorePoint(
     request,
     histories,
     highestRevision,
-    state: stateOf(plan),
+    state: toRestoreInput(plan),
     problems: () => problems,
     read,
   };
@@ -175,13 +177,13 @@ export async function findRestorePoint(
  *
  * @throws {CommandError} The store has backups of no cluster, or of several.
  */
-async function onlyClusterIn(store: BlobStore, from: string): Promise<string> {
+async function requireSingleClusterName(store: BlobStore, from: string): Promise<string> {
   const clusters = await listClusterNames(store, printWarning);
-  const [only, ...others] = clusters;
-  if (only === undefined) throw new CommandError(`There are no backups in ${from}. Give another --from.`);
-  if (others.length > 0)
+  const [clusterName, ...otherNames] = clusters;
+  if (clusterName === undefined) throw new CommandError(`There are no backups in ${from}. Give another --from.`);
+  if (otherNames.length > 0)
     throw usageError(
       `${from} has backups of several clusters: ${clusters.join(", ")}. Choose one with --cluster-of.`,
     );
-  return only;
+  return clusterName;
 }

@@ -5,22 +5,23 @@ import { commandWith, restoreRefusalError } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 
 /**
- * Calls {@link chooseAccess}, and turns its refusal into a message that has the command line for each choice.
+ * Returns the users, roles and quotas to restore, as {@link chooseAccess} selects them.
  *
- * @throws {CommandError}
+ * @throws {CommandError} The user must choose with `--users-from`. The message has the command line for each
+ *   choice.
  */
 export async function restoredAccess(
-  { repository, request: wish }: { readonly repository: BackupRepository; readonly request: RestoreRequest },
+  { repository, request }: { readonly repository: BackupRepository; readonly request: RestoreRequest },
   plan: RestorePlan,
   usersFrom: RestoreFlags["usersFrom"],
 ): Promise<AuthAndQuotas | undefined> {
   try {
-    return await chooseAccess(repository, wish, plan, usersFrom);
+    return await chooseAccess(repository, request, plan, usersFrom);
   } catch (error) {
     if (!(error instanceof AccessChoiceError)) throw error;
     const choices = error.choices.map(({ side, backup, isAuthEnabled }) => {
-      const state = `authentication ${isAuthEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
-      const description = `those of ${timeText(backup.createdAt)}, at revision ${backup.revision} (${state})`;
+      const authStateText = `authentication ${isAuthEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
+      const description = `those of ${timeText(backup.createdAt)}, at revision ${backup.revision} (${authStateText})`;
       return { description, command: commandWith(["--users-from"], ["--users-from", side]) };
     });
     throw restoreRefusalError(error.message, choices);

@@ -1,20 +1,20 @@
 import type { BackupChain } from "@quorate/backup";
 import { ProgressLine } from "../../terminal/progress-line";
 
-/** Shows how many rows of a restore point's backups have been read. */
+/** A progress line that shows how many database rows have been read from the backups during a restore. */
 export class RowProgress implements Disposable {
-  readonly #line = new ProgressLine(process.stderr, "rows");
-  readonly #total: number;
+  readonly #progressLine = new ProgressLine(process.stderr, "rows");
+  readonly #totalRows: number;
 
   constructor({ chain }: BackupChain) {
-    this.#total = chain.reduce((sum, { rows }) => sum + rows, 0);
+    this.#totalRows = chain.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  readonly progress = (rows: number): void => this.#line.set("restored", rows, this.#total);
+  readonly progress = (rows: number): void => this.#progressLine.set("restored", rows, this.#totalRows);
 
   /** Ends the progress line. Call this before printing anything else. */
   end(): void {
-    this.#line.end();
+    this.#progressLine.end();
   }
 
   [Symbol.dispose](): void {
